@@ -5,6 +5,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
+#include <stdarg.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
@@ -21,10 +22,29 @@ struct load {
     struct config *c;
     const struct config_input *input;
     const char *file; /* NULL: not named */
+    char file_variable[ENV_PATH_MAX + 1]; /* one byte more, so that a path that is too long stays so */
     char *errmsg;
 };
 
 /* ---- one value ---- */
+
+/* Adds to the one line of warnings, as far as it has room. */
+__attribute__((format(printf, 2, 3))) static void warn(struct load *l, const char *format, ...)
+{
+    char *line = l->c->warning;
+    va_list arguments;
+
+    (void)snprintf(line + strlen(line), CONFIG_WARNING_SIZE - strlen(line), "%s", line[0] != '\0' ? "; " : "");
+    va_start(arguments, format);
+    (void)vsnprintf(line + strlen(line), CONFIG_WARNING_SIZE - strlen(line), format, arguments);
+    va_end(arguments);
+}
+
+/* Quotes are valid in paths and free text, and a node may have its data under such a path. */
+static bool may_have_quotes(const struct config_key *key)
+{
+    return key->type == CONFIG_PATH || key->type == CONFIG_DIRS || key->type == CONFIG_TEXT;
+}
 
 /* @where: "/etc/cairn/cairnd.conf:12: ". Errors: ERR_CONFIG. */
 static int set(struct load *l, const char *where, const struct config_key *key, const char *value,
@@ -53,6 +73,9 @@ static int set(struct load *l, const char *where, const struct config_key *key, 
                  why[0] == '\0' ? "" : "; ", config_key_allowed(key, allowed),
                  from_kafka ? ". The addresses for Kafka clients belong in kafka.listeners" EXPLAIN_HINT : "");
         return ERR_CONFIG;
+    }
+    if (may_have_quotes(key) && (value[0] == '"' || value[0] == '\'')) {
+        warn(l, "%sthe quotes are part of the value of %s, so remove them unless you mean that", where, key->name);
     }
     l->c->origin[at].source = source;
     l->c->origin[at].line = line;
@@ -201,11 +224,25 @@ static const struct config_key *key_of_variable(const char *name, size_t length)
 
 static void warn_ignored(struct load *l, const char *name, uint32_t n)
 {
-    snprintf(l->c->warning, sizeof l->c->warning,
-             "%" PRIu32
-             " environment variables were ignored, the first is %s. Kubernetes sets them for a Service whose "
-             "name begins with cairnd. To avoid them, set enableServiceLinks: false in the pod",
-             n, name);
+    warn(l,
+         "%" PRIu32 " environment variables were ignored, the first is %s. Kubernetes sets them for a Service whose "
+         "name begins with cairnd. To avoid them, set enableServiceLinks: false in the pod",
+         n, name);
+}
+
+/* As Compose and Kubernetes hand it over: a folded YAML value ends with a newline, and - NAME="value" keeps its quotes. */
+static int set_variable(struct load *l, const char *where, const struct config_key *key, const char *value)
+{
+    char *copy = strdup(value);
+
+    if (copy == NULL) {
+        (void)snprintf(l->errmsg, CONFIG_ERRMSG_SIZE, "out of memory");
+        return ERR_NOMEM;
+    }
+    const char *text = text_trim(may_have_quotes(key) ? copy : text_unquote(copy));
+    int rv = set(l, where, key, text, CONFIG_ENVIRONMENT, 0);
+    free(copy);
+    return rv;
 }
 
 static int load_environment(struct load *l)
@@ -236,7 +273,7 @@ static int load_environment(struct load *l)
             rv = unknown(l, "environment: ", name, value);
         } else {
             snprintf(where, sizeof where, "environment %s: ", name);
-            rv = set(l, where, key, value, CONFIG_ENVIRONMENT, 0);
+            rv = set_variable(l, where, key, value);
         }
         if (rv != 0) {
             return rv;
@@ -248,12 +285,13 @@ static int load_environment(struct load *l)
     return 0;
 }
 
-static const char *file_of_environment(const struct config_input *input)
+static const char *file_of_environment(struct load *l)
 {
     size_t length = strlen(VARIABLE_CONFIG "=");
-    for (char *const *p = input->envp; p != NULL && *p != NULL; p++) {
+    for (char *const *p = l->input->envp; p != NULL && *p != NULL; p++) {
         if (strncmp(*p, VARIABLE_CONFIG "=", length) == 0) {
-            return *p + length;
+            (void)snprintf(l->file_variable, sizeof l->file_variable, "%s", *p + length);
+            return text_trim(l->file_variable);
         }
     }
     return NULL;
@@ -298,7 +336,7 @@ static void split_flag(const struct config_input *input, int *i, size_t *length,
     *length = strcspn(argument, "=");
     if (argument[*length] == '=') {
         *value = argument + *length + 1;
-    } else if (is_bool && (next == NULL || (strcmp(next, "true") != 0 && strcmp(next, "false") != 0))) {
+    } else if (is_bool && (next == NULL || (strcasecmp(next, "true") != 0 && strcasecmp(next, "false") != 0))) {
         *value = "true";
     } else {
         *value = next;
@@ -359,7 +397,7 @@ static int load_all(struct load *l)
         return rv;
     }
     if (l->file == NULL) {
-        l->file = file_of_environment(l->input);
+        l->file = file_of_environment(l);
     }
     rv = load_file(l);
     if (rv == 0) {

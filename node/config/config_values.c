@@ -7,6 +7,7 @@
 #include "proto/base/log_level.h"
 #include "proto/base/units.h"
 
+#define SPACE " \t\r\n" /* a list in a YAML block has a line for each entry */
 #define DIGITS "0123456789"
 #define LETTERS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ"
 #define NAME_BYTES (DIGITS LETTERS "._-")
@@ -86,8 +87,8 @@ static bool list_next(const char **rest, char *out, size_t out_size)
     }
     end = strchrnul(begin, ',');
     *rest = *end == ',' ? end + 1 : NULL;
-    begin += strspn(begin, " \t");
-    while (end > begin && (end[-1] == ' ' || end[-1] == '\t')) {
+    begin += strspn(begin, SPACE);
+    while (end > begin && strchr(SPACE, end[-1]) != NULL) {
         end--;
     }
     if ((size_t)(end - begin) >= out_size) {
@@ -287,7 +288,7 @@ int config_value_parse(const struct config_key *key, const char *text, struct co
         unset(key, field);
         return 0;
     }
-    c->origin[key - config_keys].automatic = key->automatic && strcmp(text, "auto") == 0;
+    c->origin[key - config_keys].automatic = key->automatic && strcasecmp(text, "auto") == 0;
     if (c->origin[key - config_keys].automatic) {
         return 0;
     }
@@ -302,9 +303,9 @@ int config_value_parse(const struct config_key *key, const char *text, struct co
         ok = size_parse(text, key->min, key->max, field);
         break;
     case CONFIG_BOOL:
-        ok = strcmp(text, "true") == 0 || strcmp(text, "false") == 0;
+        ok = strcasecmp(text, "true") == 0 || strcasecmp(text, "false") == 0;
         if (ok) {
-            *(bool *)field = text[0] == 't';
+            *(bool *)field = strcasecmp(text, "true") == 0;
         }
         break;
     case CONFIG_LEVEL:
@@ -321,7 +322,7 @@ int config_value_parse(const struct config_key *key, const char *text, struct co
     case CONFIG_SEEDS:
         return seeds_parse(text, field, why);
     case CONFIG_LISTENERS:
-        if (key->none && strcmp(text, "none") == 0) {
+        if (key->none && strcasecmp(text, "none") == 0) {
             unset(key, field);
             return 0;
         }

@@ -31,7 +31,7 @@ const char *log_level_name(enum log_level level)
 bool log_level_parse(const char *name, enum log_level *out)
 {
     for (enum log_level level = LOG_ERROR; level <= LOG_DEBUG; level++) {
-        if (strcmp(name, log_level_name(level)) == 0) {
+        if (strcasecmp(name, log_level_name(level)) == 0) {
             *out = level;
             return true;
         }

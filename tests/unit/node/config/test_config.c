@@ -162,6 +162,38 @@ static void flags_override_the_environment_overrides_the_file(void **state)
     assert_string_equal(f->config.file, f->path);
 }
 
+static void values_are_accepted_as_compose_hands_them_over(void **state)
+{
+    struct fixture *f = *state;
+
+    write_text(f, "insecure = True\nlog.level = WARN\nshards = Auto\n");
+    assert_loads(f, FLAGS(NODE, SEEDS), NULL);
+    assert_true(f->config.insecure);
+    assert_int_equal(f->config.log_level, LOG_WARN);
+    assert_loads(f, FLAGS("--insecure", "False"),
+                 ENVIRONMENT("CAIRND_NODE_ID='2'\n", "CAIRND_LOG_LEVEL=\"DEBUG\"", "CAIRND_NODE_RACK=\"zone-a\"",
+                             "CAIRND_CLUSTER_SEEDS=1@127.0.0.1:7501,\n2@127.0.0.1:7500\r\n", "CAIRND_DATA_DIR=/data\n",
+                             "CAIRND_CONFIG=/dev/null\n"));
+    assert_false(f->config.insecure);
+    assert_int_equal(f->config.node_id, 2);
+    assert_int_equal(f->config.log_level, LOG_DEBUG);
+    assert_int_equal(f->config.cluster_seeds.n, 2);
+    assert_string_equal(f->config.node_rack, "zone-a");
+    assert_string_equal(f->config.data_dir, "/data");
+    assert_string_equal(f->config.warning, "");
+    assert_fails(f, FLAGS(NODE, SEEDS), ENVIRONMENT("CAIRND_INSECURE=\"true"), "CAIRND_INSECURE", "true or false");
+}
+
+static void quotes_around_a_path_or_a_name_stay_with_a_warning(void **state)
+{
+    struct fixture *f = *state;
+
+    assert_loads(f, FLAGS(NODE, SEEDS, "--http.hosts='cairn'"), ENVIRONMENT("CAIRND_DATA_DIR=\"/data\""));
+    assert_string_equal(f->config.data_dir, "\"/data\"");
+    assert_non_null(strstr(f->config.warning, "CAIRND_DATA_DIR: the quotes are part of the value of data.dir"));
+    assert_non_null(strstr(f->config.warning, "; flags: the quotes are part of the value of http.hosts"));
+}
+
 static void the_file_is_the_flag_s_then_the_environment_s_then_the_default(void **state)
 {
     struct fixture *f = *state;
@@ -958,6 +990,8 @@ int main(void)
     const struct CMUnitTest tests[] = {
         TEST(defaults_and_what_is_required_make_a_configuration),
         TEST(flags_override_the_environment_overrides_the_file),
+        TEST(values_are_accepted_as_compose_hands_them_over),
+        TEST(quotes_around_a_path_or_a_name_stay_with_a_warning),
         TEST(the_file_is_the_flag_s_then_the_environment_s_then_the_default),
         TEST(flags_come_with_equals_or_a_space_and_a_bool_alone),
         TEST(comments_blank_lines_spaces_dos_lines_and_a_byte_order_mark_are_fine),
