@@ -32,6 +32,8 @@ RUN echo cairn:x:7400:7400::/var/lib/cairn:/usr/sbin/nologin >>/etc/passwd \
     && chmod 755 /usr/bin/cairn-container-start \
     && sha256sum /etc/cairn/cairnd.conf >/usr/share/cairn/cairnd.conf.sha256
 USER 7400:7400
+# Commands write plans and reports to their working directory.
+WORKDIR /tmp
 VOLUME /var/lib/cairn
 EXPOSE 7400 7500 9092 9404
 CMD ["cairn-container-start"]

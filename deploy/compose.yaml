@@ -7,7 +7,11 @@ x-node: &node
   pull_policy: never
   restart: unless-stopped
   stop_grace_period: 45s
+  # Without TLS, the console answers only on loopback, and to a container the host's browser is not there. So each node
+  # has a relay. In a container of its own, the relay would be cut off when the node restarts.
+  command: [sh, -c, "socat TCP-LISTEN:19404,fork,reuseaddr TCP:127.0.0.1:9404 2>/dev/null & exec cairn-container-start"]
   read_only: true
+  tmpfs: ["/tmp:mode=1777"] # the working directory
   cap_drop: [ALL]
   healthcheck:
     test: [CMD, cairn, topic, list, --bootstrap, "unix:/var/lib/cairn/admin.sock"]
@@ -42,7 +46,7 @@ services:
       <<: *environment
       CAIRND_NODE_ID: "2"
       CAIRND_ADVERTISED_LISTENERS: client@node2:7400,kafka@node2:9092,hostclient@127.0.0.1:7401,hostkafka@127.0.0.1:9093
-    ports: ["127.0.0.1:7401:17400", "127.0.0.1:9093:19092", "127.0.0.1:9405:9404"]
+    ports: ["127.0.0.1:7401:17400", "127.0.0.1:9093:19092", "127.0.0.1:9405:19404"]
     volumes: ["node2:/var/lib/cairn"]
   node3:
     <<: *node
@@ -50,16 +54,8 @@ services:
       <<: *environment
       CAIRND_NODE_ID: "3"
       CAIRND_ADVERTISED_LISTENERS: client@node3:7400,kafka@node3:9092,hostclient@127.0.0.1:7402,hostkafka@127.0.0.1:9094
-    ports: ["127.0.0.1:7402:17400", "127.0.0.1:9094:19092", "127.0.0.1:9406:9404"]
+    ports: ["127.0.0.1:7402:17400", "127.0.0.1:9094:19092", "127.0.0.1:9406:19404"]
     volumes: ["node3:/var/lib/cairn"]
-  console: # Without TLS, the console answers only on loopback. To a container, the host's browser is not there.
-    <<: *node
-    network_mode: service:node1
-    tmpfs: [/var/lib/cairn] # or each "down" would leave an anonymous volume behind
-    command: [socat, "TCP-LISTEN:19404,fork,reuseaddr", "TCP:127.0.0.1:9404"]
-    healthcheck:
-      test: [CMD, socat, /dev/null, "TCP:127.0.0.1:19404"]
-      interval: 5s
 
 volumes:
   node1:

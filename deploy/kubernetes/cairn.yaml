@@ -483,6 +483,7 @@ spec:
             readOnlyRootFilesystem: true
             capabilities: {drop: [ALL]}
           command: [bash, /etc/cairn/pod/run.sh]
+          workingDir: /dev/shm # writable, for the files of commands that "kubectl exec" runs
           env:
             - name: POD_NUMBER
               valueFrom:

@@ -6,10 +6,12 @@
 Without IMAGE.tar it builds the image from build/packages, as the documentation says. Each container is a read-only
 chroot with a network namespace, and has the user, environment, mounts and health check of its service.
 """
+import contextlib
 import json
 import os
 import pathlib
 import re
+import signal
 import subprocess
 import sys
 import tempfile
@@ -32,21 +34,24 @@ def sh(command):
 
 
 class Container:
-    def __init__(self, image, name, number, environment, mounts):
+    def __init__(self, image, name, number, environment, mounts, command=None):
         self.image, self.name, self.address = image, name, "10.1.0.%d" % number
+        self.command = command or image["Cmd"]
         self.process = None
         self.prefix = ["nsenter", "--net=net%d" % number, "chroot", "--userspec", image["User"], name, "env", "-i",
-                       *image["Env"], *map("=".join, environment.items())]
+                       "-C", image["WorkingDir"], *image["Env"], *map("=".join, environment.items())]
         sh("mkdir {0}; mount --bind -o ro root {0}; mount -t proc proc {0}/proc; mount --bind /dev {0}/dev".format(name))
         for target, source in mounts.items():
             sh("mkdir -p root{1}; mount --bind {2} {0}{1}".format(name, target, source))
 
     def start(self):
-        self.process = subprocess.Popen(self.prefix + ["CAIRND_LOG_LEVEL=error"] + self.image["Cmd"])
+        self.process = subprocess.Popen(self.prefix + ["CAIRND_LOG_LEVEL=error"] + self.command, process_group=0)
 
     def stop(self):
         self.process.terminate()
         check(self.process.wait(LIMIT_S) == 0, "%s ends with %d" % (self.name, self.process.returncode))
+        with contextlib.suppress(ProcessLookupError):  # an engine ends the container's other processes too
+            os.killpg(self.process.pid, signal.SIGKILL)
 
     def run(self, command, must=True):
         command = ["sh", "-ec", command] if isinstance(command, str) else command
@@ -62,20 +67,25 @@ def publish(name, container):
     sh("echo %s %s >>root/etc/hosts" % (container.address, name))
 
 
+def console_answers(port):
+    request = "curl -s 127.0.0.1:%d/api/v1/topics || true" % port
+    wait_until("the console answers on port %d" % port, lambda: "orders" in sh(request), LIMIT_S, 1)
+
+
 def compose(image):
     services = yaml.safe_load((ROOT / "deploy/compose.yaml").read_text())["services"]
     nodes = []
     for number, (name, service) in zip(NODES, services.items()):
         volume, target = service["volumes"][0].split(":")
         sh("cp -a root%s %s.volume" % (target, volume))  # as an engine fills a new volume
-        nodes.append(Container(image, name, number, service["environment"], {target: volume + ".volume"}))
+        sh("mkdir -m 1777 %s.tmpfs" % name)
+        mounts = {target: volume + ".volume", service["tmpfs"][0].split(":")[0]: name + ".tmpfs"}
+        nodes.append(Container(image, name, number, service["environment"], mounts, service["command"]))
         publish(name, nodes[-1])
         nodes[-1].start()
         for host, outer, inner in (port.split(":") for port in service["ports"]):
             subprocess.Popen(["socat", "TCP-LISTEN:%s,bind=%s,fork" % (outer, host), "TCP:%s:%s" % (nodes[-1].address, inner)],
                              stderr=subprocess.DEVNULL)
-    subprocess.Popen(nodes[0].prefix + services["console"]["command"])
-    nodes[0].await_success(services["console"]["healthcheck"]["test"][1:])
     for node in nodes:
         node.await_success(services[node.name]["healthcheck"]["test"][1:])
     for block in BLOCKS:
@@ -85,6 +95,12 @@ def compose(image):
     for reader in ("chroot node1 cairn consume --topic orders", "kcat -b 127.0.0.1:9092 -Ceqt orders"):
         check(len(sh("timeout %d %s" % (LIMIT_S, reader)).split()) == 100, "through the published ports: " + reader)
     check("First steps" in sh("curl -sf 127.0.0.1:9404/docs"), "the HTTP port is not published")
+    nodes[0].run("cairn rebalance plan --output plan.json")
+    nodes[0].stop()
+    console_answers(9405)
+    console_answers(9406)
+    nodes[0].start()
+    console_answers(9404)
     for node in nodes:
         node.stop()
     say("compose: three nodes serve other containers and the host")
@@ -92,7 +108,6 @@ def compose(image):
 
 def without_configuration(image):
     sh("cp -a root/var/lib/cairn single.volume")
-    # Not network 1: the console of the compose file still has port 19404 there.
     node = Container(image, "single", 2, {"CAIRN_ADVERTISED_KAFKA": "10.1.0.2:9092"}, {"/var/lib/cairn": "single.volume"})
     for count in (1, 2):  # the second time with the data of the first
         node.start()

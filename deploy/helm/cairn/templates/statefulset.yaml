@@ -58,6 +58,7 @@ spec:
         - name: cairnd
           {{- include "cairn.container" . | nindent 10 }}
           command: [bash, /etc/cairn/pod/run.sh]
+          workingDir: /dev/shm # writable, for the files of commands that "kubectl exec" runs
           env:
             {{- include "cairn.env" (list (include "cairn.nodeVariables" .) .Values.extraEnv) }}
           {{- if or $bucket.credentialsSecret .Values.extraEnvFrom }}
