@@ -89,17 +89,24 @@ static uint32_t http_places(void *data)
 
 /* By default, clients get the host as it was configured, because certificates are issued for names. The port is the
  * bound one, which differs if the system chose it. */
-static void advertised_address(const struct conn_listener_params *l, const char *bound, char out[ENV_ADDRESS_MAX])
+static void configured_host(const char *configured, const char *bound, char out[ENV_ADDRESS_MAX])
 {
-    const char *host_end = strrchr(l->address, ':');
+    const char *host_end = strrchr(configured, ':');
     const char *port = strrchr(bound, ':');
 
+    if (host_end == NULL || port == NULL ||
+        snprintf(out, ENV_ADDRESS_MAX, "%.*s%s", (int)(host_end - configured), configured, port) >=
+            (int)ENV_ADDRESS_MAX) {
+        snprintf(out, ENV_ADDRESS_MAX, "%s", bound);
+    }
+}
+
+static void advertised_address(const struct conn_listener_params *l, const char *bound, char out[ENV_ADDRESS_MAX])
+{
     if (l->advertised[0] != '\0') {
         snprintf(out, ENV_ADDRESS_MAX, "%s", l->advertised);
-    } else if (host_end == NULL || port == NULL ||
-               snprintf(out, ENV_ADDRESS_MAX, "%.*s%s", (int)(host_end - l->address), l->address, port) >=
-                   (int)ENV_ADDRESS_MAX) {
-        snprintf(out, ENV_ADDRESS_MAX, "%s", bound);
+    } else {
+        configured_host(l->address, bound, out);
     }
 }
 
@@ -137,8 +144,11 @@ static int bind_all(struct node *n, const struct node_params *params, struct clu
                                    .listeners = cluster->listeners,
                                    .n_listeners = cluster->n_listeners};
         int rv = http_open(&http, &n->http, errmsg);
-        cluster->tls.addresses[PORT_HTTP] = rv == 0 ? http_address(n->http) : NULL;
-        return rv;
+        if (rv != 0) {
+            return rv;
+        }
+        cluster->tls.addresses[PORT_HTTP] = http_address(n->http);
+        configured_host(params->http_listen, http_address(n->http), cluster->http_address);
     }
     return 0;
 }

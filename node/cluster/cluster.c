@@ -281,6 +281,7 @@ static int take_params(struct cluster *c, const struct cluster_params *params, c
     }
     c->n_listeners = params->n_listeners;
     memcpy(c->listeners, params->listeners, sizeof c->listeners);
+    memcpy(c->http_address, params->http_address, sizeof c->http_address);
     /* The address that other nodes dial: peer.advertised, or this node's address in the list of seeds, or the bound
      * address (see below). */
     for (uint32_t i = 0; i < params->n_seeds && params->peer_advertised == NULL; i++) {

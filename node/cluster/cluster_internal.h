@@ -462,6 +462,7 @@ struct cluster {
     char advertised[ENV_ADDRESS_MAX];
     struct cluster_listener listeners[METADATA_LISTENERS_MAX];
     uint32_t n_listeners;
+    char http_address[ENV_ADDRESS_MAX];
 
     struct identity id;
     struct log_limits log_limits;

@@ -22,6 +22,7 @@ struct cluster_params {
     uint32_t n_seeds;
     struct cluster_listener listeners[METADATA_LISTENERS_MAX];
     uint32_t n_listeners;
+    char http_address[ENV_ADDRESS_MAX]; /* empty: the node serves no HTTP */
     struct cluster_tls_params tls;
     uint32_t shards; /* for a new data directory; an existing one must have the same count */
     uint64_t log_file_bytes;

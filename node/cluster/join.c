@@ -15,6 +15,7 @@ void join_registration(struct cluster *c, struct registration *r)
     r->message.disk_id.data = c->id.disk_id.bytes;
     r->message.disk_id.len = sizeof c->id.disk_id.bytes;
     r->message.peer_address = c->advertised;
+    r->message.http_address = c->http_address;
     r->message.rack = c->rack;
     r->message.version_max = c->version_max;
     r->message.new_logs = c->new_logs;

@@ -228,6 +228,10 @@ static bool registration_differs(const struct cluster *c, const struct metadata_
         n->n_listeners != c->n_listeners) {
         return true;
     }
+    if (metadata_fsm_version(c->metadata.fsm) >= HTTP_ADDRESS_VERSION &&
+        strcmp(n->http_address, c->http_address) != 0) {
+        return true;
+    }
     for (uint32_t i = 0; i < c->n_listeners; i++) {
         const char *address = metadata_node_listener(n, c->listeners[i].name);
         if (address == NULL || strcmp(address, c->listeners[i].address) != 0) {

@@ -151,6 +151,9 @@ static enum MHD_Result respond_call(struct http_request *r)
         }
         return respond(r->connection, call->status, response, proxy_type(r));
     }
+    if (r->about == HTTP_TARGETS && call->status == MHD_HTTP_OK) {
+        return respond(r->connection, call->status, response, "application/json");
+    }
     return respond(r->connection, call->status, response,
                    r->gate.console             ? "application/json"
                    : r->about == HTTP_REGISTRY ? "application/vnd.schemaregistry.v1+json"
@@ -288,7 +291,10 @@ static bool is_below(const char *target, const char *prefix)
 
 static enum http_topic topic_of(const char *target)
 {
-    static const char *const paths[] = {[HTTP_METRICS] = "/metrics", [HTTP_HEALTH] = "/health", [HTTP_READY] = "/ready"};
+    static const char *const paths[] = {[HTTP_METRICS] = "/metrics",
+                                        [HTTP_TARGETS] = "/metrics/targets",
+                                        [HTTP_HEALTH] = "/health",
+                                        [HTTP_READY] = "/ready"};
     size_t length = strcspn(target, "?");
     for (enum http_topic t = HTTP_METRICS; t <= HTTP_READY; t++) {
         if (strlen(paths[t]) == length && memcmp(target, paths[t], length) == 0) {

@@ -5,6 +5,7 @@
 
 #include "node/http/http_internal.h"
 #include "node/http/metrics.h"
+#include "node/http/targets.h"
 #include "node/http/upload.h"
 #include "node/service/admin/service_drain.h"
 #include "node/service/console/service_console.h"
@@ -215,6 +216,9 @@ static void serve(struct http_request *r)
         case HTTP_HEALTH: /* the hub's loop runs */
             answer_text(r, MHD_HTTP_OK, strdup("ok\n"));
             return;
+        case HTTP_TARGETS:
+            answer_text(r, MHD_HTTP_OK, targets_json(service_metadata(h->service), h->address));
+            return;
         case HTTP_API: /* only now is it worth reading */
             on_api_done(r);
             return;
@@ -287,7 +291,8 @@ void http_pass_gate(struct http_request *r, void (*done)(struct http_gate *gate,
     static const struct service_call *const calls[] = {
         [HTTP_REGISTRY] = &service_call_registry, [HTTP_METRICS] = &service_call_metrics,
         [HTTP_HEALTH] = &service_call_health,     [HTTP_READY] = &service_call_health,
-        [HTTP_API] = &service_call_console,       [HTTP_PROXY] = &service_call_produce};
+        [HTTP_API] = &service_call_console,       [HTTP_PROXY] = &service_call_produce,
+        [HTTP_TARGETS] = &service_call_metrics};
 
     r->ctx.call = calls[r->about];
     if (r->about == HTTP_PROXY) { /* a port that was left open for Prometheus must not be a way around the others */

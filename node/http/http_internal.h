@@ -39,7 +39,7 @@ struct http {
     void *closed_data;
 };
 
-enum http_topic { HTTP_REGISTRY, HTTP_METRICS, HTTP_HEALTH, HTTP_READY, HTTP_API, HTTP_PROXY };
+enum http_topic { HTTP_REGISTRY, HTTP_METRICS, HTTP_TARGETS, HTTP_HEALTH, HTTP_READY, HTTP_API, HTTP_PROXY };
 
 /* One request. The library's thread allocates and frees it. The hub owns it from the message until
  * MHD_resume_connection(). */
@@ -70,7 +70,7 @@ struct http_request {
     size_t piece_sent;
     struct MHD_Response *stream; /* that sends the pieces */
     bool streams;          /* its first lines are on their way */
-    struct rest_call call; /* to the schema registry; the answers of HTTP_HEALTH and HTTP_READY stand there, too */
+    struct rest_call call; /* to the schema registry; the answers of HTTP_TARGETS to HTTP_READY stand there, too */
     struct proxy_call proxy;
     bool uploads;          /* it is a stream of records (upload.h) */
     bool expects_continue; /* ... whose client waits for "100 Continue" */

@@ -26,8 +26,12 @@ def read(*path):
         return f.read()
 
 
+def http_address(node):
+    return dict(line.split() for line in read(node.data_dir, "addresses").splitlines())["http"]
+
+
 def scrape(node, query=""):
-    address = dict(line.split() for line in read(node.data_dir, "addresses").splitlines())["http"]
+    address = http_address(node)
     direct = urllib.request.build_opener(urllib.request.ProxyHandler({}))
     with direct.open("http://%s/metrics%s" % (address, query), timeout=30) as answer:
         return answer.read().decode()
@@ -44,6 +48,13 @@ def kafka_asks_for_unknown_topic(node):
     with socket.create_connection(("127.0.0.1", node.kafka_port), 30) as s:
         s.sendall(struct.pack(">i", len(request)) + request)
         s.recv(4)
+
+
+def targets_are_all_nodes(cluster, addresses):
+    wanted = [{"targets": [address], "labels": {"__meta_cairn_node_id": str(node), "__meta_cairn_rack": ""}}
+              for node, address in sorted(addresses.items())]
+    wait_until("each node lists %s" % wanted,
+               lambda: all(json.loads(scrape(node, "/targets")) == wanted for node in cluster.running()), 60, 0.2)
 
 
 def names_exist(page):
@@ -168,10 +179,13 @@ def monitoring(env):
             check(any('partition="' in scrape(n, query) for n in cluster.running()) == wanted, "partitions with " + query)
         wait_until("nothing is at risk", lambda: total(cluster, "cairn_partitions_at_risk") == 0, 60, 0.2)
 
+        ports = {node.id: http_address(node) for node in cluster.running()}
+        targets_are_all_nodes(cluster, ports)
         cluster.nodes[3].kill()
         for series, value in (("cairn_nodes_missing", 2), ("cairn_partitions_at_risk", 6),
                               ('cairn_check_finding{severity="warning",code="node_down"}', 1)):
             wait_until("%s is %d" % (series, value), lambda: total(cluster, series) == value, 60, 0.2)
+        targets_are_all_nodes(cluster, ports)
         page = scrape(cluster.nodes[1], "?partitions=*")
         names_exist(page)
         program = alert_rules.promtool(cluster.dir)

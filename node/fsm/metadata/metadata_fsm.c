@@ -174,6 +174,9 @@ int metadata_add_node(struct metadata_fsm *m, const Cairn__Command__RegisterNode
     n->founder = founder;
     snprintf(n->peer_address, sizeof n->peer_address, "%s", c->peer_address);
     snprintf(n->rack, sizeof n->rack, "%s", c->rack);
+    if (m->cluster_version >= HTTP_ADDRESS_VERSION) { /* older programs drop it, and all replicas must agree */
+        snprintf(n->http_address, sizeof n->http_address, "%s", c->http_address);
+    }
     for (size_t i = 0; i < c->n_listeners; i++) {
         struct metadata_setting *s = &n->listeners[n->n_listeners++];
         s->key = strdup(c->listeners[i]->key);
@@ -542,6 +545,9 @@ static uint32_t digest_node(uint32_t crc, const struct metadata_node *n)
     crc = crc32c(crc, words, sizeof words);
     if (n->is_substitute) { /* other states keep the digest that older programs give them */
         crc = digest_text(crc, "substitute");
+    }
+    if (n->http_address[0] != '\0') {
+        crc = digest_text(crc, n->http_address);
     }
     crc = crc32c(crc, &n->disk_id, sizeof n->disk_id);
     crc = digest_text(digest_text(crc, n->peer_address), n->rack);

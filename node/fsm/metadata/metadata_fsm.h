@@ -61,6 +61,7 @@ struct metadata_node {
     uint32_t node;
     struct uuid disk_id;
     char peer_address[METADATA_ADDRESS_MAX];
+    char http_address[METADATA_ADDRESS_MAX]; /* its host may be a wildcard; empty: none is registered */
     char rack[64];
     struct metadata_setting listeners[METADATA_LISTENERS_MAX]; /* listener name -> advertised client address */
     uint32_t n_listeners;

@@ -100,6 +100,7 @@ static int put_node(const struct metadata_node *n, struct snapshot *s)
     registration.node = n->node;
     registration.disk_id = uuid_bytes(&n->disk_id);
     registration.peer_address = (char *)(uintptr_t)n->peer_address;
+    registration.http_address = (char *)(uintptr_t)n->http_address;
     registration.rack = (char *)(uintptr_t)n->rack;
     registration.version_max = n->version_max;
     registration.listeners = pointers;

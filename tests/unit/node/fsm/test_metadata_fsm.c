@@ -883,6 +883,28 @@ static void a_drained_node_stays_drained_when_it_registers_again(void **state)
     assert_int_equal(w->reply.error, ERR_NOT_FOUND);
 }
 
+/* An older program drops the address, so no replica may store it yet. teardown() checks the snapshot. */
+static void the_http_address_is_stored_once_all_nodes_know_it(void **state)
+{
+    static char address[] = "node3:9404";
+    struct fixture *w = *state;
+    Cairn__Command__MetadataCommand command = CAIRN__COMMAND__METADATA_COMMAND__INIT;
+    Cairn__Command__Setting listener;
+    Cairn__Command__Setting *listeners[1];
+    Cairn__Command__RegisterNode r = registration(3, 3, &listener, listeners);
+
+    r.http_address = address;
+    r.version_max = HTTP_ADDRESS_VERSION;
+    command.kind_case = CAIRN__COMMAND__METADATA_COMMAND__KIND_REGISTER_NODE;
+    command.register_node = &r;
+    assert_int_equal(propose(w, &command), 0);
+    assert_string_equal(metadata_fsm_node(w->fsm, 3)->http_address, "");
+    assert_int_equal(register_version(w, 1, 1, HTTP_ADDRESS_VERSION), 0);
+    assert_int_equal(register_version(w, 2, 2, HTTP_ADDRESS_VERSION), 0);
+    assert_int_equal(propose(w, &command), 0);
+    assert_string_equal(metadata_fsm_node(w->fsm, 3)->http_address, address);
+}
+
 static int set_config(struct fixture *w, const char *key, const char *value)
 {
     Cairn__Command__MetadataCommand command = CAIRN__COMMAND__METADATA_COMMAND__INIT;
@@ -1008,6 +1030,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(founders_have_their_rank_and_a_cluster_is_founded_once, setup, teardown),
+        cmocka_unit_test_setup_teardown(the_http_address_is_stored_once_all_nodes_know_it, setup, teardown),
         cmocka_unit_test_setup_teardown(more_cluster_configs_fit_after_the_upgrade, setup, teardown),
         cmocka_unit_test_setup_teardown(cluster_configs_are_stored_even_if_this_program_does_not_know_them, setup,
                                         teardown),
