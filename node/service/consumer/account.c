@@ -270,12 +270,11 @@ static void evaluate_wait(struct group_account *a, int64_t waited_ms, const stru
 static void evaluate_failures(struct group_account *a, const struct lag_group_history *g,
                               const struct lag_group_sample *gs)
 {
-    if (gs->failed_max >= 0) {
-        bool counts = (g->running || gs->objective_ms > 0) && !a->on_standby;
-        if (counts && a->retrying + a->dead_letters + a->dropped > gs->failed_max) {
-            a->status = MAX(a->status, LAG_FAILING);
-            a->alarms |= 1u << LAG_ALARM_FAILING;
-        }
+    bool has_limit = gs->failed_max >= 0 && (g->running || gs->objective_ms > 0) && !a->on_standby;
+
+    if (has_limit && a->retrying + a->dead_letters + a->dropped > gs->failed_max) {
+        a->status = MAX(a->status, LAG_FAILING);
+        a->alarms |= 1u << LAG_ALARM_FAILING;
     } else if (g->running && a->retrying + a->dead_letters >= FAILING_RECORDS_MIN) {
         evaluate_wait(a, a->failing_ms, g, gs, LAG_FAILING, LAG_ALARM_FAILING);
     } else if (g->running && a->dropped > 0) { /* so many rejections are no longer a matter of single records */

@@ -41,8 +41,9 @@ int64_t failure_trend_follow(struct failure_trend *t, const struct failure_count
 
     int64_t quiet_ms = LAG_ALARM_FACTOR * gs->tolerance_ms + MIN(GAPS_ALLOWED * t->gap_ms, LAG_RETRY_GAP_MAX_MS);
     int64_t failed = MIN(c->failed, c->unresolved);
-    bool most_succeed = (double)failed * FAILING_SHARE * 100 < (double)c->read * (100.0 - empty_percent);
-    if (failed <= 0 || most_succeed || (t->failing && gs->now_ms - t->failed_ms > quiet_ms)) {
+    double weight = gs->failed_max >= 0 ? 1 / FAILING_OUTAGE : FAILING_SHARE;
+    bool enough_succeed = (double)failed * weight * 100 < (double)c->read * (100.0 - empty_percent);
+    if (failed <= 0 || enough_succeed || (t->failing && gs->now_ms - t->failed_ms > quiet_ms)) {
         *c = (struct failure_counts){0};
     }
     forget_failures(c, MAX(MAX(c->retrying, new_failures), FAILING_RECORDS));

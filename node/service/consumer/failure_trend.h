@@ -10,6 +10,7 @@
 #include "proto/base/uuid.h"
 
 #define FAILING_SHARE 3       /* at least one in so many records must fail */
+#define FAILING_OUTAGE 0.9    /* this share instead, if lag.max.failed.records tolerates lesser failures */
 #define FAILING_RECORDS 10    /* fewer are poison records, ... */
 #define FAILING_RECORDS_MIN 3 /* ... unless the group has read no others */
 

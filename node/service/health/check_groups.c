@@ -54,7 +54,7 @@ static void describe_failing(const struct service *s, const struct group_status 
     char time[WORDS_SIZE];
     int n;
 
-    if (g->failed_max >= 0) {
+    if (g->failed_max >= 0 && a->retrying + a->dead_letters + a->dropped > g->failed_max) {
         n = snprintf(out, size, "tolerates %lld failed record%s, but has %lld", (long long)g->failed_max,
                      plural(g->failed_max), (long long)a->retrying + a->dead_letters + a->dropped);
     } else {

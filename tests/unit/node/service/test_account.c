@@ -41,7 +41,7 @@ static void failing_follows_the_recent_records(void **state)
 
     for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
         struct failure_counts now = {.read = 1000};
-        struct lag_group_sample gs = {.tolerance_ms = 60000};
+        struct lag_group_sample gs = {.tolerance_ms = 60000, .failed_max = -1};
         struct failure_trend t = {0};
 
         (void)failure_trend_follow(&t, &now, 0, &gs);
@@ -66,12 +66,44 @@ static void failing_follows_the_recent_records(void **state)
 static void failures_are_compared_with_records_and_must_go_on(void **state)
 {
     const struct failure_counts now = {.read = 200, .failed = 40, .unresolved = 40};
-    struct lag_group_sample gs = {.tolerance_ms = 60000};
+    struct lag_group_sample gs = {.tolerance_ms = 60000, .failed_max = -1};
     struct failure_trend with_markers = {0};
 
     assert_int_equal(failure_trend_follow(&(struct failure_trend){0}, &now, 0, &gs), -1);
     for (; gs.now_ms <= LAG_ALARM_FACTOR * gs.tolerance_ms; gs.now_ms += LAG_MONITOR_MS) {
         assert_int_equal(failure_trend_follow(&with_markers, &now, 50, &gs), 0);
+    }
+}
+
+static void limit_tolerates_failures_but_no_outage(void **state)
+{
+    static const struct {
+        const char *name;
+        int64_t failed_max;
+        int64_t read; /* in each sample, of which one fails */
+        bool warns;
+    } rows[] = {{"half fail, without a limit", -1, 2, true},
+                {"half fail", 100, 2, false},
+                {"half fail, beyond the limit", 50, 2, true},
+                {"all fail", 100, 1, true},
+                {"all fail, with any limit", INT64_MAX, 1, true}};
+    const struct lag_group_history g = {.running = true, .allowed_ms = 60000};
+
+    for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
+        struct lag_group_sample gs = {.tolerance_ms = 60000, .failed_max = rows[i].failed_max};
+        struct failure_counts now = {.read = 1000};
+        struct failure_trend t = {0};
+        struct group_account a = {0};
+
+        for (; a.retrying < 60; gs.now_ms += LAG_MONITOR_MS) {
+            a.failing_ms = failure_trend_follow(&t, &now, 0, &gs);
+            now.read += rows[i].read;
+            now.failed = now.unresolved = now.retrying = ++a.retrying;
+        }
+        account_evaluate(&a, &g, &gs);
+        if (a.alarms != (unsigned)rows[i].warns << LAG_ALARM_FAILING) {
+            fail_msg("%s: alarms %x", rows[i].name, a.alarms);
+        }
     }
 }
 
@@ -167,6 +199,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(failing_follows_the_recent_records),
         cmocka_unit_test(failures_are_compared_with_records_and_must_go_on),
+        cmocka_unit_test(limit_tolerates_failures_but_no_outage),
         cmocka_unit_test(old_records_warn_if_they_are_stuck),
         cmocka_unit_test(deleted_letters_are_open_until_they_count_as_lost),
     };
