@@ -72,7 +72,7 @@ const struct api_route api_routes[] = {
      CALL_DESCRIBE_SCHEDULES, .takes = "key", .command = "schedule describe NAME",
      .answer = api_schedule, .shown = KIND(schedule_topic)},
 
-    {"GET", "groups", "The consumer groups, without lag and status", CALL_LIST_GROUPS, .fixed = LONG,
+    {"GET", "groups", "The consumer groups, without lag, status and alert settings", CALL_LIST_GROUPS, .fixed = LONG,
      .command = "group list", .paged = true, .answer = api_groups},
     {"GET", "groups/{groups}", "A group with its members and offsets", CALL_DESCRIBE_GROUPS,
      .fixed = LONG, .command = "group describe NAME", .paged = true, .ask = api_ask_group, .answer = api_group,

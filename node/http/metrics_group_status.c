@@ -165,7 +165,7 @@ static const struct family {
     {"cairn_group_stalled_offset", write_stall,
      "The offset of the group's partition that has been stalled longest, or -1 if nothing is committed there."},
     {"cairn_group_lag_objective_seconds", write_objective, "The group's lag.objective.seconds, if it is set."},
-    {"cairn_group_muted", write_muted, "1 for a group with lag.muted=true."},
+    {"cairn_group_muted", write_muted, "1 for a group that lag.muted mutes now."},
     {"cairn_group_inactive", write_inactive, "1 for a group that is not running, and has no lag objective."},
     {"cairn_group_missing_seconds", write_missing,
      "For how long a group with a lag objective of its own has had neither members nor offsets."},

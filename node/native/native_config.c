@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/param.h>
+#include <time.h>
 
 #include "node/native/native_internal.h"
 #include "node/service/access/rule_warnings.h"
@@ -248,6 +249,32 @@ bool native_expand_units(Cairn__Native__KeyValue *const *configs, size_t n)
     return true;
 }
 
+/* A mute for "2h" is stored as the time at which it ends. False: out of memory. */
+static bool expand_mutes(const struct service *s, Cairn__Native__KeyValue *const *configs, size_t n)
+{
+    for (size_t i = 0; i < n; i++) {
+        char end[sizeof "2027-03-01T06:00:00Z"];
+        struct tm utc;
+        int64_t ms;
+
+        if (cluster_config_find(configs[i]->key, NULL) != CLUSTER_CONFIG_GROUP_LAG_MUTED ||
+            !units_duration(configs[i]->value, 0, &ms)) {
+            continue;
+        }
+        time_t end_s = service_wall_ms(s) / 1000 + ms / 1000 + 1;
+        if (gmtime_r(&end_s, &utc) == NULL || strftime(end, sizeof end, "%Y-%m-%dT%H:%M:%SZ", &utc) == 0) {
+            continue; /* it is too long, and will be refused */
+        }
+        char *value = strdup(end);
+        if (value == NULL) {
+            return false;
+        }
+        free(configs[i]->value);
+        configs[i]->value = value;
+    }
+    return true;
+}
+
 int native_cluster_config(struct native_session *session, struct native_call *call)
 {
     const Cairn__Native__ClusterConfigRequest *m = native_message(call);
@@ -266,7 +293,7 @@ int native_cluster_config(struct native_session *session, struct native_call *ca
         native_fail(&r->request, ERR_TOO_BIG, "at most 64 configs in one request");
         return 0;
     }
-    if (!native_expand_units(m->changes, m->n_changes)) {
+    if (!native_expand_units(m->changes, m->n_changes) || !expand_mutes(session->service, m->changes, m->n_changes)) {
         native_fail(&r->request, ERR_NOMEM, NULL);
         return 0;
     }

@@ -68,10 +68,13 @@ static Cairn__Native__GroupAccount *fill_account(const struct group_account *a, 
 
 static void fill_group_status(const struct service *s, const struct service_lag_group *from, struct group_messages *m)
 {
+    int64_t muted_until_ms = service_group_muted_until_ms(s, from->group);
+
     m->lag.status = fill_status(&from->verdict, &m->status);
     m->lag.account = from->has_account ? fill_account(&from->account, &m->account) : NULL;
     m->lag.objective_ms = from->objective_ms;
-    m->lag.muted = service_group_is_muted(s, from->group);
+    m->lag.muted = muted_until_ms != 0;
+    m->lag.muted_until_ms = muted_until_ms != LAG_MUTED_FOREVER ? muted_until_ms : 0;
     m->lag.acknowledged_records = from->acknowledged;
     m->lag.topics_hidden = from->topics_hidden;
     m->lag.alarms = m->alarms;

@@ -127,6 +127,7 @@ json_t *document_group(const Cairn__Native__DescribeGroupsResponse *described,
     d.n_alarms = lag->groups[0]->n_alarms;
     d.objective_ms = lag->groups[0]->objective_ms;
     d.muted = lag->groups[0]->muted;
+    d.muted_until_ms = lag->groups[0]->muted_until_ms;
     d.topics_hidden = lag->groups[0]->topics_hidden;
     d.account = lag->groups[0]->account;
     d.queues = document_has_queues(queues) ? queues : NULL;

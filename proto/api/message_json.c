@@ -156,6 +156,7 @@ static const struct shape shapes[] = {
     {OF(group_activity), "lag_ms", "lag_seconds", SECONDS},
     {OF(group_activity), "partial_lag_ms", "partial_lag_seconds", SECONDS},
     {OF(group_activity), "of_topic", NULL, HIDDEN},
+    {OF(group_activity), "objective_ms", "objective_seconds", SECONDS},
     {OF(traced_group), "state", "state", WORD},
     {OF(traced_group), "finished", NULL, HIDDEN},
 };

@@ -41,7 +41,8 @@ def without_totals(command, document):
     if command == "topic list --json":
         return [{k: v for k, v in topic.items() if k not in ("bytes", "remote_bytes")} for topic in document]
     if command == "group list --json":
-        return document | {"groups": [{k: v for k, v in g.items() if k not in ("lag", "status")} for g in document["groups"]]}
+        totals = ("lag", "status", "objective_seconds", "muted")
+        return document | {"groups": [{k: v for k, v in g.items() if k not in totals} for g in document["groups"]]}
     return document
 
 

@@ -147,6 +147,26 @@ def reset_does_not_hide_a_loss(operator):
     operator.run("group lag late", 0, "committed them: 40 records")
 
 
+def list_shows_watched_and_muted_groups(operator):
+    """The group slow is watched, and late is not."""
+    def rows():
+        lines = subprocess.check_output(operator.words("group list"), text=True).splitlines()
+        return {line.split()[0]: re.split("  +", line)[6:] for line in lines}
+
+    def shows(header, **groups):
+        wait_until("the list shows %s" % groups, lambda: rows() == {"GROUP": header, **groups}, 60, 0.2)
+
+    for group in "slow", "late":
+        operator.run("group reset-offsets %s --all-topics --to-latest --execute -y" % group, 0)
+    shows(["STATUS", "ALERTS"], slow=["keeping up", "watched"], late=["keeping up"])
+    operator.run("config alter group.slow.lag.muted=soon", 1, "or the end of the mute")
+    operator.run("config alter group.slow.lag.muted=2999-01-01T06:00:00+01:00 group.l*.lag.muted=2h", 0)
+    shows(["STATUS", "ALERTS"], slow=["keeping up", "watched,muted"], late=["keeping up", "muted"])
+    operator.run("group lag slow", 0, "Warnings are muted until 2999-01-01 05:00:00 UTC.")
+    operator.run("config alter group.slow.lag.muted=2020-01-01 group.l*.lag.muted= group.slow.lag.objective.seconds=", 0)
+    shows(["STATUS"], slow=["keeping up"], late=["keeping up"])
+
+
 def report_is_whole(operator):
     """Node 3 is dead."""
     operator.run("cluster report --output /nowhere/r.tar.gz", 1, "cannot be written")
@@ -204,6 +224,7 @@ def group_status(env):
         operator = Operator(env, cluster)
         lost_records_are_reported(cluster, operator)
         reset_does_not_hide_a_loss(operator)
+        list_shows_watched_and_muted_groups(operator)
 
 
 TESTS = {"monitoring": monitoring, "group_status": group_status}

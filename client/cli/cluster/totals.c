@@ -82,6 +82,12 @@ static void set_group(json_t *totals, const char *name, json_int_t lag, const ch
                                           status[0] != '\0' ? status : "unknown"));
 }
 
+static void set_alerts(json_t *totals, const char *name, int64_t objective_ms, bool muted)
+{
+    json_object_update_new(json_object_get(totals, name),
+                           json_pack("{s:f, s:b}", "objective_seconds", (double)objective_ms / 1000, "muted", muted));
+}
+
 static void add_group(json_t *totals, const Cairn__Native__GroupLag *group, const char *topic)
 {
     json_int_t lag = 0;
@@ -98,6 +104,7 @@ static void add_group(json_t *totals, const Cairn__Native__GroupLag *group, cons
         json_object_set_new_nocheck(totals, group->group, json_null());
     } else if (group->error == 0) {
         set_group(totals, group->group, reads ? lag : -1, group->status != NULL ? group->status->status : "");
+        set_alerts(totals, group->group, group->objective_ms, group->muted);
     }
 }
 
@@ -117,7 +124,10 @@ static json_t *sampled_lags(struct cli *cli)
         const Cairn__Native__ActivityResponse *response = (void *)parts[i].answer;
 
         for (size_t k = 0; response != NULL && k < response->n_groups; k++) {
-            set_group(totals, response->groups[k]->name, response->groups[k]->lag, response->groups[k]->status);
+            const Cairn__Native__GroupActivity *g = response->groups[k];
+
+            set_group(totals, g->name, g->lag, g->status);
+            set_alerts(totals, g->name, g->objective_ms, g->muted);
         }
     }
     admin_parts_free(parts, count);

@@ -39,16 +39,32 @@ static bool is_listed(const json_t *lags, const char *group)
     return !json_is_null(json_object_get(lags, group));
 }
 
+static const char *alerts_of(const json_t *lags, const char *group)
+{
+    const json_t *totals = json_object_get(lags, group);
+    bool is_watched = json_number_value(json_object_get(totals, "objective_seconds")) > 0;
+
+    if (json_is_true(json_object_get(totals, "muted"))) {
+        return is_watched ? "watched,muted" : "muted";
+    }
+    return is_watched ? "watched" : "";
+}
+
+/* Scripts read the other columns, so ALERTS comes last, and only where it has something to say. */
 static void list_text(struct cli *cli, const struct cairn_group_list *list, const json_t *lags)
 {
-    static const char *const titles[] = {"GROUP", "STATE", "TYPE", "COORDINATOR", "PROTOCOL", "LAG", "STATUS"};
+    static const char *const titles[] = {"GROUP", "STATE", "TYPE", "COORDINATOR", "PROTOCOL", "LAG", "STATUS", "ALERTS"};
+    bool has_alerts = false;
     struct table *t;
 
     if (list->count == 0) {
         printf("%s", list->nodes_silent == 0 ? "No consumer groups.\n" : "");
         return;
     }
-    t = table_new(titles, "lllRLrl");
+    for (size_t i = 0; i < list->count; i++) {
+        has_alerts |= alerts_of(lags, list->groups[i].name)[0] != '\0';
+    }
+    t = table_new(titles, has_alerts ? "lllRLrll" : "lllRLrl");
     for (size_t i = 0; i < list->count; i++) {
         const struct cairn_group_info *g = &list->groups[i];
         const json_t *total = json_object_get(json_object_get(lags, g->name), "lag");
@@ -65,7 +81,8 @@ static void list_text(struct cli *cli, const struct cairn_group_list *list, cons
         }
         snprintf(node, sizeof node, "%u", g->coordinator_node);
         table_add(t, g->name, g->state, g->protocol_type[0] != '\0' ? g->protocol_type : "-", node,
-                  protocol_name(g->managed, g->protocol_type), lag, lag_status_text(status, words));
+                  protocol_name(g->managed, g->protocol_type), lag, lag_status_text(status, words),
+                  alerts_of(lags, g->name));
     }
     table_print(t, cli);
     table_free(t);
@@ -78,7 +95,7 @@ static void list_json(const struct cairn_group_list *list, const json_t *lags)
     for (size_t i = list->count; i-- > 0;) {
         json_t *group = json_array_get(json_object_get(document, "groups"), i);
 
-        json_object_update_new(group, json_pack("{s:n, s:s}", "lag", "status", "unknown"));
+        json_object_update_new(group, json_pack("{s:n, s:s, s:n, s:n}", "lag", "status", "unknown", "objective_seconds", "muted"));
         json_object_update(group, json_object_get(lags, list->groups[i].name));
         if (!is_listed(lags, list->groups[i].name)) {
             json_array_remove(json_object_get(document, "groups"), i);
@@ -398,7 +415,8 @@ const struct command command_group_list = {
              "The command then exits with 1, and in the JSON "
              "nodes_silent is the number of these nodes, or 1 if only a coordinator has no leader. LAG is a dash if it is not known; "
              "\"cairn group lag\" says why. For a user whom ACLs limit, LAG is up to 10 s old, and a dash if the group "
-             "reads a topic that the user may not describe.",
+             "reads a topic that the user may not describe. ALERTS appears if a group is watched (it has a lag objective) "
+             "or muted.",
     .args = list_table,
     .run = run_list,
 };

@@ -190,7 +190,11 @@ void lag_status_print(const struct cairn_group_lag *lag)
     if (group->objective_ms > 0) {
         printf(". Lag objective: %lld s", (long long)(group->objective_ms / 1000));
     }
-    printf(".%s\n", group->muted ? " Warnings are muted." : "");
+    if (group->muted_until_ms > 0) {
+        printf(". Warnings are muted until %s.\n", human_utc(group->muted_until_ms, text));
+    } else {
+        printf(".%s\n", group->muted ? " Warnings are muted." : "");
+    }
     print_stalls(group);
     account_print(group->account);
     int64_t lost = status->lost_records - (group->account != NULL ? group->account->lost_dead_letters : 0);

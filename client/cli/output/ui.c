@@ -95,11 +95,10 @@ static size_t width(const char *text)
     return n;
 }
 
-static void cell_print(const struct table *t, size_t column, const char *text, size_t wide)
+static void cell_print(const struct table *t, size_t column, const char *text, size_t wide, bool last)
 {
     size_t used = width(text);
     size_t pad = wide > used ? wide - used : 0;
-    bool last = column + 1 == t->columns;
 
     if (t->alignment[column] == 'r' || t->alignment[column] == 'R') {
         printf("%*s%s%s", (int)pad, "", text, last ? "" : "  ");
@@ -120,11 +119,14 @@ static void print_unlimited(const struct table *t, const char *const *titles, si
         }
     }
     for (size_t i = 0; i < t->columns; i++) {
-        cell_print(t, i, titles[i], wide[i]);
+        cell_print(t, i, titles[i], wide[i], i + 1 == t->columns);
     }
     printf("\n");
     for (size_t k = 0; k < shown; k++) {
-        cell_print(t, k % t->columns, t->cells[k], wide[k % t->columns]);
+        size_t after = t->columns - 1 - k % t->columns;
+        bool last = after == 0 || (after == 1 && t->cells[k + 1] != NULL && t->cells[k + 1][0] == '\0');
+
+        cell_print(t, k % t->columns, t->cells[k], wide[k % t->columns], last);
         if (k % t->columns == t->columns - 1) {
             printf("\n");
         }

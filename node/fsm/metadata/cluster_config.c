@@ -8,6 +8,7 @@
 #include "node/fsm/metadata/metadata_state.h"
 #include "node/fsm/metadata/metadata_tier.h"
 #include "proto/base/mutant.h"
+#include "proto/base/units.h"
 
 const struct cluster_config_row cluster_config_rows[CLUSTER_CONFIGS] = {
 #define X(ID, key, type, value, min, max, words, since, help)                                                          \
@@ -112,6 +113,24 @@ static int check_streams(enum cluster_config id, const char *value, char *text)
     return 0;
 }
 
+/* Its row says BOOLEAN, which Kafka's tools have always been told. */
+static int check_mute(const struct metadata_fsm *m, const char *key, const char *value, char *text)
+{
+    int64_t end_ms;
+    bool zoned;
+
+    if (units_time(value, &end_ms, &zoned)) {
+        return metadata_fsm_require(m, MUTE_END_VERSION, "mutes with an end", text);
+    }
+    if (topic_config_check_value(&cluster_config_rows[CLUSTER_CONFIG_GROUP_LAG_MUTED].rule, "config", key, value, text) == 0) {
+        return 0;
+    }
+    (void)snprintf(text, ERRMSG_SIZE,
+                   "config %.100s=%.32s: allowed is true or false, or the end of the mute, such as 2h (with cairn) or "
+                   "2027-03-01T06:00:00Z", key, value);
+    return ERR_INVALID_CONFIG;
+}
+
 static int refuse_unknown(const char *key, char *text)
 {
     const char *own = strncmp(key, "group.", strlen("group.")) == 0 ? key + strlen("group.") : "";
@@ -180,6 +199,9 @@ int cluster_config_check(const struct metadata_fsm *m, const char *key, const ch
     }
     if (rv != 0) {
         return rv;
+    }
+    if (id == CLUSTER_CONFIG_GROUP_LAG_MUTED && value[0] != '\0') {
+        return check_mute(m, key, value, text);
     }
     return value[0] == '\0' ? 0 : topic_config_check_value(&cluster_config_rows[id].rule, "config", key, value, text);
 }

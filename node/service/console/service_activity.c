@@ -210,6 +210,11 @@ static bool add_group(struct service_question *q, const struct coordinator_liste
     if (!is_wanted(m, from->id->data) || (of_topic && sum == NULL)) {
         return true;
     }
+    int64_t objective_ms = service_group_objective_ms(q->service, from->id->data);
+    bool muted = service_group_is_muted(q->service, from->id->data);
+    if (m->watched && (objective_ms == 0 || muted)) {
+        return true;
+    }
     if (!of_topic && sample != NULL && sees_figures(q, sample)) {
         sum = &sample->sum;
     }
@@ -221,6 +226,8 @@ static bool add_group(struct service_question *q, const struct coordinator_liste
     }
     g->of_topic = of_topic;
     g->needs_attention = sum != NULL && (sum->verdict.alarms & sample->sum.verdict.alarms) != 0;
+    g->objective_ms = objective_ms;
+    g->muted = muted;
     sample = sees_figures(q, sample) ? sample : NULL;
     for (uint32_t i = 0; sample != NULL && i < MIN(sample->n_topics, TOPICS_NAMED_MAX); i++) {
         const char *name = topic_name(q, &sample->topics[i].id);

@@ -228,7 +228,7 @@ void lag_ask_queues(struct service_groups *fetch)
         if (s->ending) {
             continue;
         }
-        group->objective_ms = 1000 * lag_config(s, CLUSTER_CONFIG_GROUP_LAG_OBJECTIVE, f->group);
+        group->objective_ms = service_group_objective_ms(s, f->group);
         group->missing = l->ctx == &lag_monitor_context && !f->known;
         if (l->filter.topic != NULL && f->request.error == 0 && !passes_filter(l, f)) {
             f->request.error = ERR_NOT_FOUND;

@@ -10,6 +10,7 @@
 #include "node/service/consumer/consumer_internal.h"
 #include "node/service/service_view.h"
 #include "proto/base/crc32c.h"
+#include "proto/base/units.h"
 #include "proto/kafka/kafka_consumer.h"
 
 #define ASSIGNMENT_MEMORY_BYTES (16u << 20)
@@ -157,9 +158,26 @@ const struct group_status *service_next_group_status(const struct service *s, co
     return g;
 }
 
+int64_t service_group_muted_until_ms(const struct service *s, const char *group)
+{
+    const char *value = cluster_config_by_prefix(service_metadata(s), CLUSTER_CONFIG_GROUP_LAG_MUTED, group);
+    int64_t end_ms;
+    bool zoned;
+
+    if (strcmp(value, "true") == 0) {
+        return LAG_MUTED_FOREVER;
+    }
+    return units_time(value, &end_ms, &zoned) && end_ms > service_wall_ms(s) ? end_ms : 0;
+}
+
 bool service_group_is_muted(const struct service *s, const char *group)
 {
-    return strcmp(cluster_config_by_prefix(service_metadata(s), CLUSTER_CONFIG_GROUP_LAG_MUTED, group), "true") == 0;
+    return service_group_muted_until_ms(s, group) != 0;
+}
+
+int64_t service_group_objective_ms(const struct service *s, const char *group)
+{
+    return 1000 * lag_config(s, CLUSTER_CONFIG_GROUP_LAG_OBJECTIVE, group);
 }
 
 int64_t lag_config(const struct service *s, enum cluster_config id, const char *group)

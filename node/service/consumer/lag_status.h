@@ -69,6 +69,9 @@ struct group_status {
 /* Iterate: NULL begins and ends. */
 const struct group_status *service_next_group_status(const struct service *s, const struct group_status *previous);
 bool service_group_is_muted(const struct service *s, const char *group);
+#define LAG_MUTED_FOREVER INT64_MAX
+int64_t service_group_muted_until_ms(const struct service *s, const char *group); /* wall clock; 0: it is not muted */
+int64_t service_group_objective_ms(const struct service *s, const char *group);   /* 0: it is not watched */
 /* The alarms of @v that people should get: none if the group is muted. */
 unsigned service_group_alarms(const struct service *s, const struct group_status *g, const struct lag_verdict *v);
 

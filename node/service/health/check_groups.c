@@ -466,9 +466,40 @@ static void check_notes(struct check *c)
     }
 }
 
+/* Such a group pages nobody, and nothing reminds its team of that. */
+static void check_mutes(struct check *c)
+{
+    const struct service *s = c->service;
+    struct ranking muted = {0};
+    char quoted[QUOTED_SIZE];
+    char fix[2 * ERRMSG_SIZE];
+
+    for (const struct group_status *g = service_next_group_status(s, NULL); g != NULL;
+         g = service_next_group_status(s, g)) {
+        if (g->objective_ms > 0 && service_group_muted_until_ms(s, g->name) == LAG_MUTED_FOREVER) {
+            rank(&muted, g, g->verdict.behind_ms);
+        }
+    }
+    for (uint32_t i = 0; i < MIN(muted.count, NAMED_MAX); i++) {
+        const struct group_status *g = muted.worst[i].group;
+
+        check_add(c, CHECK_NOTE, "group_muted",
+                  name_in_fix("cairn config alter group.GROUP.lag.muted=false, or give the mute an end, such as 2h",
+                              g->name, fix),
+                  "%s group %s has a lag objective, but is muted without an end, so it raises no alert", kind_of(g),
+                  log_quote(quoted, sizeof quoted, g->name));
+    }
+    if (muted.count > NAMED_MAX) {
+        check_add(c, CHECK_NOTE, "group_muted", "cairn group list",
+                  "Node %u coordinates %u more watched groups that are muted without an end", service_self(s),
+                  muted.count - NAMED_MAX);
+    }
+}
+
 void check_groups(struct check *c)
 {
     check_alarms(c, CHECK_WARNING);
     check_alarms(c, CHECK_NOTE);
     check_notes(c);
+    check_mutes(c);
 }

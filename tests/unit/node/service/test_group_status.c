@@ -395,6 +395,29 @@ static void stalled_partition_names_its_member_unless_muted(void **state)
     expect_healthy("g");
 }
 
+static void mute_ends_by_itself_and_is_a_note_if_it_does_not(void **state)
+{
+    int32_t epoch = join("g", "t", false);
+
+    write_records(&topic, 0, 100);
+    commit_as("g", "m", epoch, 17);
+    set_config("group.g.lag.muted", "true");
+    door_run(&d, LAG_MONITOR_MS + 1000);
+    assert_false(has_finding("group_muted", "", ""));
+    set_config("group.g.lag.objective.seconds", "5");
+    door_run(&d, LAG_MONITOR_MS + 1000);
+    assert_true(has_finding("group_muted", "\"g\" has a lag objective, but is muted", "group.g.lag.muted=false"));
+    assert_int_equal(lag_of("g")->muted_until_ms, 0);
+
+    set_config("group.g.lag.muted", "1m");
+    assert_in_range(lag_of("g")->muted_until_ms - sim_world_wall_ms(d.world), 58000, 62000);
+    assert_false(has_finding("group_muted", "", ""));
+    assert_false(warns("group_lag_objective", ""));
+    door_run(&d, 45000);
+    assert_true(warns("group_lag_objective", ""));
+    assert_false(lag_of("g")->muted);
+}
+
 static void stall_soon_after_the_start_is_a_warning(void **state)
 {
     int32_t epoch = join("g", "t", false);
@@ -1156,6 +1179,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(share_group_loses_records_too, open_monitored, close_all),
         cmocka_unit_test_teardown(older_cluster_shows_a_loss_but_stores_nothing, close_all),
         cmocka_unit_test_setup_teardown(stalled_partition_names_its_member_unless_muted, open_monitored, close_all),
+        cmocka_unit_test_setup_teardown(mute_ends_by_itself_and_is_a_note_if_it_does_not, open_monitored, close_all),
         cmocka_unit_test_setup_teardown(stall_soon_after_the_start_is_a_warning, open_monitored, close_all),
         cmocka_unit_test_setup_teardown(forecast_follows_retention_by_age_and_by_size, open_monitored, close_all),
         cmocka_unit_test_setup_teardown(markers_and_aborted_records_at_the_end_are_neither_lag_nor_loss, open_monitored,
