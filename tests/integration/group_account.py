@@ -184,6 +184,11 @@ def transaction_blocks_the_group(g):
     g.write(["k"])
     g.await_account("group_lag_objective", unread=2)
     check(f"an open transaction holds back {g.name}/0" in g.cairn("cluster check", None), "the check names the cause")
+    for command in "lag", "describe":
+        text = g.cairn(
+            f"group {command} @", says=f'{g.name}/0 waits for the transaction "{g.name}", which has been open'
+        )
+        check("has been stalled" not in text, f"group {command} blames the member")
     check(f'cairn_topic_open_transaction_seconds{{topic="{g.name}"}}' in scrape(g.node), "the metric names the topic")
 
 

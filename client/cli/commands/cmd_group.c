@@ -324,7 +324,7 @@ static int run_describe(struct cli *cli, const struct command *command, int argc
             json_print(document_group(admin_answer_of(d), admin_answer_of(lag), queues));
         } else {
             describe_text(cli, d, lag);
-            lag_status_print(lag);
+            lag_status_print(cli, lag);
             queues_print(cli, queues, group_type_of(d));
             if (queues != NULL && d->managed && strcmp(d->protocol_type, "share") == 0) {
                 missing_queues_print(d, queues);

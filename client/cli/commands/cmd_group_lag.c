@@ -100,7 +100,7 @@ static int show(struct cli *cli, const struct lag_options *options, const struct
         json_print(message_json(group));
     } else if (lag->count > 0) {
         print_partitions(cli, lag, group);
-        lag_status_print(lag);
+        lag_status_print(cli, lag);
         print_acknowledged(options, group);
         print_total(lag, group->topics_hidden);
     } else {

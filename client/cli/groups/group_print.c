@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "client/cli/groups/transaction_waits.h"
 #include "client/cli/output/json.h"
 #include "client/src/admin_call.h"
 #include "proto/native/merge.h"
@@ -76,7 +77,7 @@ static void print_stalls(const Cairn__Native__GroupLag *group)
         const Cairn__Native__PartitionLag *p = group->partitions[i];
         char time[HUMAN_SIZE];
 
-        if (p->status == NULL || p->status->stalled_ms < 0 || ++n > STALLS_SHOWN) {
+        if (p->status == NULL || p->status->stalled_ms < 0 || p->status->waits_for_transaction || ++n > STALLS_SHOWN) {
             continue;
         }
         printf("%s/%u has been stalled for %s ", escaped(p->topic), p->partition,
@@ -174,7 +175,7 @@ void account_print_leftovers(struct cli *cli, const char *group)
     message_free(answer);
 }
 
-void lag_status_print(const struct cairn_group_lag *lag)
+void lag_status_print(struct cli *cli, const struct cairn_group_lag *lag)
 {
     const Cairn__Native__GroupLag *group = group_of(lag);
     const Cairn__Native__LagStatus *status = group->status;
@@ -196,6 +197,9 @@ void lag_status_print(const struct cairn_group_lag *lag)
         printf(".%s\n", group->muted ? " Warnings are muted." : "");
     }
     print_stalls(group);
+    if (status->waits_for_transaction) {
+        transaction_waits_print(cli, group);
+    }
     account_print(group->account);
     int64_t lost = status->lost_records - (group->account != NULL ? group->account->lost_dead_letters : 0);
     if (lost > 0) {

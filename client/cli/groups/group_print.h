@@ -21,7 +21,7 @@ int lag_end(const struct cairn_group_lag *lag);
 const char *lag_duration(int64_t ms, char out[HUMAN_SIZE]);             /* rounded; a dash if it is negative */
 const char *lag_status_text(const char *status, char out[HUMAN_SIZE]); /* @status NULL: it is unknown */
 /* The status of the whole group, with its stalls, losses and warnings. */
-void lag_status_print(const struct cairn_group_lag *lag);
+void lag_status_print(struct cli *cli, const struct cairn_group_lag *lag);
 
 /* Prints nothing for a group that has only unread records, because its table shows these. @a may be NULL. */
 void account_print(const Cairn__Native__GroupAccount *a);

@@ -25,6 +25,7 @@
 #define LAG_STATUSES(X)                                                                                                \
     X(UNKNOWN, "unknown")               /* no leader has answered, or nothing is committed yet */                      \
     X(KEEPING_UP, "keeping_up")         /* within the tolerance, or at a constant distance */                          \
+    X(WAITING, "waiting")               /* for an open transaction, and for longer than the tolerance */               \
     X(CATCHING_UP, "catching_up")       /* behind, and the lag shrinks or the group has just started */                \
     X(FALLING_BEHIND, "falling_behind") /* it moves, but too slowly */                                                 \
     X(FAILING, "failing")               /* of a whole group: its recent records wait for a retry (account.h) */        \
@@ -71,6 +72,8 @@ struct lag_verdict {
     int64_t loss_in_ms;   /* until retention may delete an unread record; -1: it will not */
     int64_t lost;         /* records that were deleted unread, and are not acknowledged */
     bool incomplete;      /* a partition has no leader or is hidden, so nobody can say that the group keeps up */
+
+    bool waits_for_transaction; /* the next records belong to an open transaction, or come after one */
 };
 #define LAG_VERDICT_NONE ((struct lag_verdict){.stalled_ms = -1, .catch_up_ms = -1, .loss_in_ms = -1})
 void lag_verdict_add(struct lag_verdict *sum, const struct lag_verdict *v);

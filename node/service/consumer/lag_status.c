@@ -14,6 +14,7 @@
 #include "proto/kafka/kafka_consumer.h"
 
 #define ASSIGNMENT_MEMORY_BYTES (16u << 20)
+#define TRANSACTION_NOTICED_MS 1000 /* a busy transactional producer always has a younger one open */
 
 struct member_rights {
     struct service_identity who;
@@ -390,6 +391,20 @@ static void inherit_wait(struct inherited_stall *stall, struct partition_status 
     }
 }
 
+/* A group that has committed beyond the last stable offset reads uncommitted records, and waits for nothing. */
+static void note_open_transaction(const struct group_status *g, const struct service_lag_part *part,
+                                  struct lag_verdict *v)
+{
+    const struct unread_answer *u = &part->unread;
+    int64_t next = MAX(part->offset, part->log_start);
+
+    v->waits_for_transaction = part->error == 0 && u->known && next >= u->readable_end && next <= u->stable_end &&
+                               u->stable_end < part->end_offset && part->idle_ms >= TRANSACTION_NOTICED_MS;
+    if (v->waits_for_transaction && v->status == LAG_KEEPING_UP && part->idle_ms > g->history.allowed_ms) {
+        v->status = LAG_WAITING;
+    }
+}
+
 static struct lag_verdict judge(struct group_status *g, const struct lag_group_sample *gs, struct partition_status *p,
                                 const struct service_lag_part *part)
 {
@@ -426,6 +441,7 @@ static struct lag_verdict judge(struct group_status *g, const struct lag_group_s
     p->unknown_end = g->missing && part->role == LAG_ROLE_RETRY && !part->queue.exists ? part->offset : 0;
     lag_add_loss(&g->history, &p->history, &sample, &v);
     v.incomplete = part->error != 0;
+    note_open_transaction(g, part, &v);
     if (v.status == LAG_KEEPING_UP && v.lost > 0 && part->offset < part->log_start) { /* deletion has removed its lag */
         v.status = g->history.running ? LAG_FALLING_BEHIND : LAG_STOPPED;
     }

@@ -185,7 +185,7 @@ static int fetch_at(int64_t offset)
 }
 
 /* One record in a transaction of a new producer. */
-static void write_transaction(bool commits)
+static void write_transaction_within(uint32_t timeout_ms, bool commits)
 {
     Cairn__Native__InitTransactionsRequest init = CAIRN__NATIVE__INIT_TRANSACTIONS_REQUEST__INIT;
     Cairn__Native__CommitTransactionRequest end = CAIRN__NATIVE__COMMIT_TRANSACTION_REQUEST__INIT;
@@ -202,7 +202,7 @@ static void write_transaction(bool commits)
 
     init.transactional_id = end.transactional_id = m.transactional_id = TEXT("x");
     init.producer_id = init.producer_epoch = -1;
-    init.timeout_ms = 2000;
+    init.timeout_ms = timeout_ms;
     producer = ASK(coordinator_of("x"), INIT_TRANSACTIONS, &init, init_transactions);
     stamp.producer_id = end.producer_id = producer->producer_id;
     stamp.producer_epoch = (int16_t)(end.producer_epoch = producer->producer_epoch);
@@ -224,6 +224,11 @@ static void write_transaction(bool commits)
         end.raises = true;
         release(ASK(coordinator_of("x"), COMMIT_TRANSACTION, &end, commit_transaction));
     }
+}
+
+static void write_transaction(bool commits)
+{
+    write_transaction_within(2000, commits);
     door_run(&d, 4000); /* otherwise it times out */
 }
 
@@ -416,6 +421,32 @@ static void mute_ends_by_itself_and_is_a_note_if_it_does_not(void **state)
     door_run(&d, 45000);
     assert_true(warns("group_lag_objective", ""));
     assert_false(lag_of("g")->muted);
+}
+
+static void group_behind_an_open_transaction_says_so(void **state)
+{
+    int32_t epoch = join("g", "t", false);
+
+    set_config("group.lag.tolerance.seconds", "10");
+    write_records(&topic, 0, 5);
+    write_transaction_within(SESSION_MS, false);
+    write_records(&topic, 0, 5);
+    commit_as("g", "m", epoch, 4);
+    door_run(&d, 2000);
+    assert_false(lag_of("g")->status->waits_for_transaction); /* it has a record to read */
+    commit_as("g", "m", epoch, 5);
+    assert_true(lag_of("g")->partitions[0]->status->waits_for_transaction);
+    expect_healthy("g");
+    door_run(&d, 70000);
+    assert_string_equal(lag_of("g")->status->status, "waiting");
+    assert_int_equal(lag_of("g")->n_alarms, 0);
+
+    set_config("group.g.lag.objective.seconds", "5");
+    door_run(&d, 2 * (uint64_t)LAG_MONITOR_MS);
+    assert_string_equal(lag_of("g")->status->status, "stalled");
+    assert_true(lag_of("g")->status->waits_for_transaction);
+    commit_as("g", "m", epoch, 7); /* so it reads uncommitted records */
+    assert_false(lag_of("g")->status->waits_for_transaction);
 }
 
 static void stall_soon_after_the_start_is_a_warning(void **state)
@@ -1180,6 +1211,7 @@ int main(void)
         cmocka_unit_test_teardown(older_cluster_shows_a_loss_but_stores_nothing, close_all),
         cmocka_unit_test_setup_teardown(stalled_partition_names_its_member_unless_muted, open_monitored, close_all),
         cmocka_unit_test_setup_teardown(mute_ends_by_itself_and_is_a_note_if_it_does_not, open_monitored, close_all),
+        cmocka_unit_test_setup_teardown(group_behind_an_open_transaction_says_so, open_monitored, close_all),
         cmocka_unit_test_setup_teardown(stall_soon_after_the_start_is_a_warning, open_monitored, close_all),
         cmocka_unit_test_setup_teardown(forecast_follows_retention_by_age_and_by_size, open_monitored, close_all),
         cmocka_unit_test_setup_teardown(markers_and_aborted_records_at_the_end_are_neither_lag_nor_loss, open_monitored,
