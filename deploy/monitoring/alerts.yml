@@ -1,7 +1,10 @@
-# Alert rules for Prometheus. Scrape all nodes of a cluster in one job. CairnClusterDown and CairnNotScraped
+# Alert rules for Prometheus. Scrape all nodes of a cluster in one job. The rules that use the metric "up"
 # expect the name "cairn". A cluster is identified by the labels "job" and, on Kubernetes, "namespace".
 # The links to the documentation begin with the external label "cairn": set it to the HTTP address of a node.
 # One incident pages once: a rule with "unless ... ALERTS" leaves it to the alert that it names there.
+# A rule that names itself in ALERTS keeps firing for five minutes after its cause was last seen, because series vanish
+# for a moment while a node restarts. (keep_firing_for would not load before Prometheus 2.42.)
+# Scrape and evaluate at least every two minutes.
 groups:
   - name: cairn
     rules:
@@ -37,6 +40,8 @@ groups:
         expr: >-
           sum by (job, namespace) (cairn_partitions_at_risk) > 0
           unless on (job, namespace) ALERTS{alertname=~"CairnPartitionsWithoutLeader|CairnLogFull|CairnDiskFull|CairnDiskHangs", alertstate="firing"}
+          or max by (job, namespace) (max_over_time(cairn_partitions_at_risk[5m])) > 0
+          and on (job, namespace) ALERTS{alertname="CairnPartitionsAtRisk", alertstate="firing"}
         for: 10m
         labels: {severity: critical}
         annotations:
@@ -47,6 +52,9 @@ groups:
         expr: >-
           cairn_log_full == 1
           unless on (job, namespace, instance) cairn_check_finding{code="disk_full"}
+          or max_over_time(cairn_log_full[5m]) == 1
+          and on (job, namespace, instance) ALERTS{alertname="CairnLogFull", alertstate="firing"}
+          and on (job, namespace, instance) (up{job="cairn"} == 0 or cairn_uptime_seconds < 300)
         for: 1m
         labels: {severity: critical}
         annotations:
@@ -54,7 +62,11 @@ groups:
           description: "Enlarge the volume (and raise log.max.bytes unless it is auto), shorten the retention of topics that are not tiered, or delete topics."
           runbook_url: "{{ $externalLabels.cairn }}/docs/findings/log_full"
       - alert: CairnDiskFull
-        expr: cairn_check_finding{code="disk_full"} == 1
+        expr: >-
+          cairn_check_finding{code="disk_full"} == 1
+          or max_over_time(cairn_check_finding{code="disk_full"}[5m])
+          and on (job, namespace, instance) ALERTS{alertname="CairnDiskFull", alertstate="firing"}
+          and on (job, namespace, instance) (up{job="cairn"} == 0 or cairn_uptime_seconds < 300)
         for: 1m
         labels: {severity: critical}
         annotations:
@@ -62,7 +74,10 @@ groups:
           description: "Remove other programs' files, or enlarge it. Never delete files in data.dir."
           runbook_url: "{{ $externalLabels.cairn }}/docs/findings/disk_full"
       - alert: CairnDiskHangs
-        expr: max by (job, namespace) (cairn_check_finding{code="disk_hangs"})
+        expr: >-
+          max by (job, namespace) (cairn_check_finding{code="disk_hangs"})
+          or max by (job, namespace) (max_over_time(cairn_check_finding{code="disk_hangs"}[5m]))
+          and on (job, namespace) ALERTS{alertname="CairnDiskHangs", alertstate="firing"}
         for: 1m
         labels: {severity: critical}
         annotations:
@@ -73,6 +88,9 @@ groups:
         expr: >-
           max by (job, namespace, group) (cairn_group_alarm{code="group_lost_records"})
           unless on (job, namespace, group) cairn_group_inactive
+          or max by (job, namespace, group) (max_over_time(cairn_group_alarm{code="group_lost_records"}[5m]))
+          and on (job, namespace, group) ALERTS{alertname="CairnGroupLostRecords", alertstate="firing"}
+          unless on (job, namespace, group) cairn_group_muted
         for: 1m
         labels: {severity: critical}
         annotations:
@@ -80,21 +98,31 @@ groups:
           description: "To see how many: cairn group lag NAME. To clear the alert, add --acknowledge."
           runbook_url: "{{ $externalLabels.cairn }}/docs/findings/group_lost_records"
       - alert: CairnGroupFailing
-        # Failures that make a group late fire CairnGroupLate.
+        # A group that fails and is late is one incident. The alert that fires first lasts until both have ended.
         expr: >-
           max by (job, namespace, group) (cairn_group_alarm{code="group_failing"})
-          unless on (job, namespace, group) cairn_group_alarm{code="group_lag_objective"}
+          unless on (job, namespace, group) ALERTS{alertname="CairnGroupLate"}
+          or (max by (job, namespace, group) (max_over_time(cairn_group_alarm{code="group_failing"}[5m]))
+          or max by (job, namespace, group) (max_over_time(cairn_group_alarm{code=~"group_lag_objective|group_stalled|group_topic_unread|group_retries_.*"}[5m]))
+          and on (job, namespace, group) max_over_time(cairn_group_lag_objective_seconds[5m]))
+          and on (job, namespace, group) ALERTS{alertname="CairnGroupFailing", alertstate="firing"}
+          unless on (job, namespace, group) cairn_group_muted
         for: 2m
         labels: {severity: critical}
         annotations:
           summary: "The recent records of group {{ $labels.group }} fail, and wait for another attempt or become dead letters"
-          description: "Find the cause in the logs of its consumers. To see how many wait: cairn group lag NAME"
+          description: "Find the cause in the logs of its consumers. To see how many wait: cairn group lag NAME. The alert also lasts while the group misses its lag objective."
           runbook_url: "{{ $externalLabels.cairn }}/docs/findings/group_failing"
       - alert: CairnGroupLate
-        # The range bridges a change of the coordinator, or of a leader.
+        # The range of a minute keeps the alert pending while the coordinator changes, but may have no scrape in it.
         expr: >-
-          max by (job, namespace, group) (max_over_time(cairn_group_alarm{code=~"group_lag_objective|group_stalled|group_topic_unread|group_retries_.*"}[1m]))
-          and on (job, namespace, group) max_over_time(cairn_group_lag_objective_seconds[1m])
+          max by (job, namespace, group) (cairn_group_alarm{code=~"group_lag_objective|group_stalled|group_topic_unread|group_retries_.*"}
+          or max_over_time(cairn_group_alarm{code=~"group_lag_objective|group_stalled|group_topic_unread|group_retries_.*"}[1m]))
+          and on (job, namespace, group) max_over_time(cairn_group_lag_objective_seconds[5m])
+          unless on (job, namespace, group) ALERTS{alertname="CairnGroupFailing", alertstate="firing"}
+          or max by (job, namespace, group) (max_over_time(cairn_group_alarm{code=~"group_failing|group_lag_objective|group_stalled|group_topic_unread|group_retries_.*"}[5m]))
+          and on (job, namespace, group) ALERTS{alertname="CairnGroupLate", alertstate="firing"}
+          unless on (job, namespace, group) cairn_group_muted
         for: 2m
         labels: {severity: critical}
         annotations:
@@ -115,6 +143,8 @@ groups:
           max by (job, namespace, code) (cairn_check_finding{severity="error", code!~"disk_full|disk_hangs|tier_records_refused|tier_segment_unreadable"})
           unless on (job, namespace, code) (cairn_check_finding{code=~"leaderless|majority_lost|metadata_no_quorum|at_risk|log_full"}
           and on (job, namespace) ALERTS{alertname=~"Cairn.*WithoutLeader|CairnLogFull|CairnDiskFull|CairnDiskHangs", alertstate="firing"})
+          or max by (job, namespace, code) (max_over_time(cairn_check_finding{severity="error"}[5m]))
+          and on (job, namespace, code) ALERTS{alertname="CairnClientsAffected", alertstate="firing"}
         for: 2m
         labels: {severity: critical}
         annotations:
@@ -129,6 +159,15 @@ groups:
           summary: "{{ $labels.instance }} does not answer"
           description: "Read its last log lines, and start it."
           runbook_url: "{{ $externalLabels.cairn }}/docs/alerts/CairnNotScraped"
+      - alert: CairnNodeNotMonitored
+        # More nodes are up than report metrics.
+        expr: max by (job, namespace) (cairn_nodes - cairn_nodes_missing) - count by (job, namespace) (cairn_nodes) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $value }} nodes are up, but Prometheus does not scrape them"
+          description: "Their disks and consumer groups can raise no alert. Compare the targets with: cairn node list"
+          runbook_url: "{{ $externalLabels.cairn }}/docs/alerts/CairnNodeNotMonitored"
       - alert: CairnNodesMissing
         expr: max by (job, namespace) (cairn_nodes_missing) > 0
         for: 5m
@@ -384,7 +423,10 @@ groups:
           description: "To see the cause: cairn cluster check"
           runbook_url: "{{ $externalLabels.cairn }}/docs/findings/{{ $labels.code }}"
       - alert: CairnTieredTopicUnavailable
-        expr: max by (job, namespace, code) (cairn_check_finding{code=~"tier_records_refused|tier_segment_unreadable"})
+        expr: >-
+          max by (job, namespace, code) (cairn_check_finding{code=~"tier_records_refused|tier_segment_unreadable"})
+          or max by (job, namespace, code) (max_over_time(cairn_check_finding{code=~"tier_records_refused|tier_segment_unreadable"}[5m]))
+          and on (job, namespace, code) ALERTS{alertname="CairnTieredTopicUnavailable", alertstate="firing"}
         for: 2m
         labels: {severity: critical}
         annotations:

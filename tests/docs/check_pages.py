@@ -20,6 +20,7 @@ KINDS_OF_PAGE = {"index.md": {"sh build", "sh root"}, "install-and-configure.md"
                  "encryption.md": {"sh vault", "sh luks"},  # integration_encryption_vault; the page says that no test runs LUKS
                  "sso.md": {"sh provider"},  # integration_login and console_keycloak
                  "outage.md": {"console"}, "standby.md": {"console"}, "mirrors.md": {"console"},  # integration_standby_*
+                 "monitoring.md": {"sh prometheus"},  # integration_paged_once
                  "nodes.md": {"console"},  # tests/interop/node_loss.py
                  "erase.md": {"console"},  # integration_erase_commands
                  "schedule_topic_missing.md": {"sh remedy"},  # integration_schedule_timers

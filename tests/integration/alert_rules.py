@@ -12,13 +12,18 @@ CRITICAL = 'ALERTS{alertstate="firing",severity="critical"}'
 CRITICAL_WITHIN = "3m"
 
 
+def debian_program(folder, package, name, data=""):
+    """Unpacks it and the path `data`, because the package's server would start if it were installed."""
+    if shutil.which(name):
+        return name
+    unpack = f"dpkg-deb --fsys-tarfile {package}_*.deb | tar -x ./usr/bin/{name} {data}"
+    subprocess.run(f"apt-get -qq download {package} && {unpack}", shell=True, cwd=folder, check=True)
+    return str(Path(folder, "usr/bin", name))
+
+
 def promtool(folder):
-    """Debian 12 has it only in the package of the server, which would start if it were installed."""
-    if shutil.which("promtool"):
-        return "promtool"
-    unpack = "apt-get -qq download prometheus && dpkg-deb --fsys-tarfile prometheus_*.deb | tar -x ./usr/bin/promtool"
-    subprocess.run(unpack, shell=True, cwd=folder, check=True)
-    return str(Path(folder, "usr/bin/promtool"))
+    """Debian 12 has it only in the package of the server."""
+    return debian_program(folder, "prometheus", "promtool")
 
 
 def case(series, query, time, labels):
@@ -140,6 +145,75 @@ def incident_cases():
         fired = 'count by (alertname) (count_over_time(ALERTS{alertstate="firing"}[35m]))'
         cases.append(case(inputs, fired, "35m", [f'{{alertname="{alert}"}}'] if alert else []))
         cases.append(case(inputs, "ALERTS", "35m", []))
+    return cases
+
+
+def single_page_cases():
+    """Each incident pages once, with the named alert, which fires without a break from minute 16 to 29, and has ended
+    by minute 37. The series have a value each minute."""
+
+    def alarm(code, node=1):
+        return f'cairn_group_alarm{{group="g",code="group_{code}",instance="{node}"}}'
+
+    def error(code):
+        return f'cairn_check_finding{{job="cairn",severity="error",code="{code}",instance="1"}}'
+
+    def every(minutes):
+        return ("1 " + "_ " * (minutes - 1)) * (30 // minutes) + "stale"
+
+    objective = 'cairn_group_lag_objective_seconds{group="g"}'
+    restart = "1x19 stale _ _ 1x6 stale"
+    restarted = {
+        'up{job="cairn",instance="1"}': "1x19 0 0 1x20",
+        'cairn_uptime_seconds{job="cairn",instance="1"}': "9000x19 stale _ 5+60x20",
+    }
+    incidents = [
+        ("CairnGroupLate", {alarm("lag_objective"): "1x19 stale", alarm("lag_objective", 2): "_x23 1x6 stale"}),
+        ("CairnGroupLate", {alarm("stalled"): every(3), objective: every(3)}),
+        ("CairnGroupLate", {alarm("stalled"): "1 _ " * 10 + "stale _ 1 _ 1 _ 1 _ 1 stale", objective: every(2)}),
+        ("CairnGroupLate", {alarm("lag_objective"): "1x15 stale", alarm("failing"): "_x10 1x19 stale"}),
+        ("CairnGroupLate", {alarm("failing"): "1x29 stale", alarm("lag_objective"): "_ 1x28 stale"}),
+        ("CairnGroupFailing", {alarm("failing"): "1x29 stale", alarm("lag_objective"): "_x20 1x9 stale"}),
+        ("CairnGroupFailing", {alarm("failing"): "1x9 stale", alarm("retries_unread"): "_x8 1x21 stale"}),
+        ("CairnGroupFailing", {alarm("failing"): restart}),
+        ("CairnGroupLostRecords", {alarm("lost_records"): restart}),
+        ("CairnPartitionsAtRisk", {"cairn_partitions_at_risk": "1x19 0 1x8 0x20"}),
+        ("CairnLogFull", restarted | {'cairn_log_full{job="cairn",instance="1"}': restart}),
+        ("CairnDiskFull", restarted | {error("disk_full"): restart}),
+        ("CairnDiskHangs", {error("disk_hangs"): restart}),
+        ("CairnTieredTopicUnavailable", {error("tier_records_refused"): restart}),
+        ("CairnClientsAffected", {error("certificate_expires"): restart}),
+    ]
+    steady = {'up{job="cairn"}': "1x40", objective: "1x40"}
+    cases = []
+    for alert, series in incidents:
+        each = case(
+            steady | series,
+            f"count by (alertname) (count_over_time({CRITICAL}[37m]))",
+            "37m",
+            [f'{{alertname="{alert}"}}'],
+        )
+        each["promql_expr_test"] += [
+            {"expr": f"count({CRITICAL})", "eval_time": f"{minute}m", "exp_samples": [{"labels": "{}", "value": 1}]}
+            for minute in range(16, 30)
+        ] + [{"expr": "ALERTS", "eval_time": "37m", "exp_samples": []}]
+        cases.append(each)
+    muted = {alarm("lag_objective"): "1x9 stale", 'cairn_group_muted{group="g"}': "_x10 1x9"}
+    blip = {alarm(code): "1 stale" for code in ("lag_objective", "lost_records")}
+    return [
+        *cases,
+        case(steady | muted, "ALERTS", "11m", []),
+        case(steady | blip, f"count_over_time({CRITICAL}[9m])", "9m", []),
+    ]
+
+
+def unscraped_cases():
+    """Prometheus scrapes three nodes. A fourth is an alert only while it is up."""
+    cases = []
+    for nodes, missing, alerts in (3, 0, []), (4, 1, []), (4, 0, ["{}"]):
+        values = {"cairn_nodes": nodes, "cairn_nodes_missing": missing}
+        series = {f'{name}{{instance="{n}"}}': f"{value}x9" for name, value in values.items() for n in range(3)}
+        cases.append(case(series, 'count(ALERTS{alertname="CairnNodeNotMonitored",alertstate="firing"})', "9m", alerts))
     return cases
 
 

@@ -215,6 +215,7 @@ def monitoring(env):
         alert_rules.run_cases(program, cluster.dir, alert_rules.error_cases() + alert_rules.two_cluster_cases())
         alert_rules.run_cases(program, cluster.dir, alert_rules.compaction_cases() + alert_rules.incident_cases())
         alert_rules.run_cases(program, cluster.dir, alert_rules.rack_cases() + alert_rules.headroom_cases())
+        alert_rules.run_cases(program, cluster.dir, alert_rules.single_page_cases() + alert_rules.unscraped_cases())
         clusters_are_kept_apart()
         report_is_whole(operator)
 
