@@ -14,7 +14,7 @@ export const plain = known(String)
 export const count = known(n => String(Math.round(n)).replace(/\B(?=(\d{3})+$)/g, ','))
 export const bytes = known(scaled)
 export const rate = known(n => scaled(n) + '/s')
-export const perSecond = known(n => n < 100 ? short(n) : count(n))
+export const perSecond = known(n => n > 0 && n < 0.1 ? '<0.1' : n < 100 ? short(n) : count(n))
 export const seconds = known(s => s < 120 ? `${short(s)} s` : s < 7200 ? `${short(s / 60)} min`
   : s < 172800 ? `${short(s / 3600)} h` : `${short(s / 86400)} days`)
 // The value of a config, and what it means in a readable unit.

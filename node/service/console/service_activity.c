@@ -33,11 +33,15 @@ static void measured(struct partition_looks *l)
         Cairn__Native__TopicActivity *t = out->topics[i];
         uint64_t written = 0;
         uint64_t records = 0;
+        uint64_t recent_bytes = 0;
+        uint64_t recent_records = 0;
 
         t->newest_ms = -1;
         for (uint32_t k = 0; k < t->partitions; k++, item++) {
             written += item->written_bytes;
             records += item->written_records;
+            recent_bytes += item->recent_bytes;
+            recent_records += item->recent_records;
             if (item->leads) {
                 t->measured++;
                 t->bytes += item->bytes;
@@ -45,6 +49,10 @@ static void measured(struct partition_looks *l)
                 t->records += item->end - item->begin;
                 t->newest_ms = MAX(t->newest_ms, item->newest_ms);
             }
+        }
+        if (written == 0) { /* a topic whose writes have just begun must not look idle */
+            written = recent_bytes;
+            records = recent_records;
         }
         t->bytes_per_s = seconds > 0 ? (int64_t)ceil((double)written / seconds) : -1;
         t->records_per_s = seconds > 0 ? (float)((double)records / seconds) : NAN;

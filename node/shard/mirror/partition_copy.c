@@ -83,6 +83,7 @@ void partition_copy_release(struct partition_copy *copy)
 static int propose(struct partition *p, struct partition_copy *copy, struct entry *entry)
 {
     struct copy_proposal *c = malloc(sizeof *c);
+    struct record_batch_header batch;
     int rv = ERR_NOMEM;
 
     if (c != NULL && entry != NULL) {
@@ -95,6 +96,10 @@ static int propose(struct partition *p, struct partition_copy *copy, struct entr
         return rv;
     }
     list_push_back(&copy->proposals, &c->link);
+    if (entry->kind == ENTRY_BATCH && record_batch_peek(entry->data, entry->length, &batch) == 0) {
+        p->produced_bytes += entry->length; /* for the topic's rate in the console */
+        p->produced_records += record_batch_is_control(&batch) ? 0 : (uint64_t)batch.count;
+    }
     return 0;
 }
 

@@ -101,6 +101,8 @@ static void run(struct shard *shard, struct shard_op *op)
         }
         item->written_bytes = p->sampled_bytes;
         item->written_records = p->sampled_records;
+        item->recent_bytes = p->produced_bytes;
+        item->recent_records = p->produced_records;
         item->leads = partition_check_leading(p) == 0;
         if (item->leads && !l->sample) {
             look(p, l, item);

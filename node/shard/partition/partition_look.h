@@ -8,6 +8,8 @@ struct partition_look {
     uint64_t group;         /* in */
     uint64_t written_bytes; /* through this replica, between the last two looks with @sample */
     uint64_t written_records;
+    uint64_t recent_bytes; /* the same since the last one */
+    uint64_t recent_records;
     bool leads;             /* only then the rest is set */
     int64_t bytes;
     int64_t remote_bytes;
