@@ -30,7 +30,7 @@ const struct api_route api_routes[] = {
     {"GET", "activity/topics", "Topics with rate, size, retention and newest record", CALL_ACTIVITY,
      .takes = "name contains skip limit", .answer = api_activity},
     {"GET", "activity/groups", "Groups, the highest lag first", CALL_ACTIVITY, .fixed = "of_groups=true",
-     .takes = "name contains reads skip limit", .answer = api_activity},
+     .takes = "name contains reads watched skip limit", .answer = api_activity},
 
     {"GET", "topics", "The topics, without sizes", CALL_LIST_TOPICS, .fixed = LONG, .command = "topic list",
      .paged = true, .answer = api_topics},

@@ -13,6 +13,8 @@ add_test(NAME console_large COMMAND /usr/bin/python3 -B ${CMAKE_CURRENT_SOURCE_D
 set_tests_properties(console_dialogs console_large PROPERTIES LABELS full TIMEOUT 900)
 set_tests_properties(console_api console_views console_outages console_pages console_sign_in PROPERTIES LABELS "integration;slow" TIMEOUT 900 COST 100)
 set_tests_properties(console_pages console_dialogs console_sign_in console_large PROPERTIES PROCESSORS 2)
+add_test(NAME console_incident COMMAND /usr/bin/python3 -B ${CMAKE_CURRENT_SOURCE_DIR}/incident.py ${CMAKE_BINARY_DIR})
+set_tests_properties(console_incident PROPERTIES LABELS "integration;slow" TIMEOUT 900)
 add_test(NAME console_keycloak COMMAND /usr/bin/python3 -B ${CMAKE_CURRENT_SOURCE_DIR}/keycloak.py ${CMAKE_BINARY_DIR})
 set_tests_properties(console_keycloak PROPERTIES LABELS full TIMEOUT 1800 PROCESSORS 2)
 add_test(NAME rest_proxy COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/rest_proxy.py ${CMAKE_BINARY_DIR})

@@ -198,6 +198,11 @@ class Tour:
         self.b.fill("To confirm", name, enter=True)
         self.b.shows(done)
 
+    def choose_reset(self, topic):
+        self.b.shows(topic, where="dialog")
+        self.b.fill("Topic", topic.split()[0])
+        self.b.fill("Reset to", "Earliest")
+
     def lag_between_samples(self):
         """The node samples the lag every 10 s. Here its samples are replaced by older, lower ones."""
         b = self.b
@@ -213,6 +218,7 @@ class Tour:
         b, s = self.b, self.s
         b.visit("groups/billing")
         b.press("Reset offsets")
+        self.choose_reset("All topics")
         b.shows("Reprocessed 600 records Skipped 0 records")
         b.fill("Reset to", Keys.DOWN)
         b.shows("Reprocessed 0 records Skipped 2,400 records")
@@ -870,6 +876,7 @@ class Tour:
         self.s.run("group reset-offsets billing --topic billing.retry --topic orders --to-latest --no-dry-run")
         b.visit("groups/billing")
         b.press("Reset offsets")
+        self.choose_reset("All topics")
         b.shows("Waiting retries 0", "Not reset billing.retry")
         b.fill("Topic", "billing.retry")
         b.shows("2 processed retries in billing.retry will be delivered again.")
@@ -877,6 +884,7 @@ class Tour:
         self.s.run("produce billing.retry", stdin="its original is gone")
         self.s.run("group reset-offsets billing --all-topics --to-latest --no-dry-run")
         b.press("Reset offsets")
+        self.choose_reset("All topics")
         b.shows("1 processed retry in billing.retry will be delivered again.")
         b.keys(Keys.ESCAPE)
         b.press("Delete")

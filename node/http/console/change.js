@@ -6,11 +6,13 @@ import {button, facts, field, note, same} from './parts.js'
 import {draw, on, redraw, refresh, toast} from './view.js'
 
 const TYPING_MS = 300
+const WAITING_MS = 2000
 const dialog = document.querySelector('dialog')
 let current = null, cluster
 
 // preview(values) returns {facts, command, run}, and perhaps `picture`, `warning`, `obstacle`, or `confirm`: the name that
-// must be typed, because data would be lost. run() returns a sentence that says what was done.
+// must be typed, because data would be lost. With `waits`, the preview is repeated, because its obstacle may go away.
+// run() returns a sentence that says what was done.
 export function change({title, verb, dismiss = 'Cancel', values = {}, fields = () => '', preview}) {
   current = {title, verb, dismiss, values, fields, preview}
   dialog.replaceChildren()
@@ -35,6 +37,7 @@ async function look(c) {
   const {values} = c
   const plan = await c.preview(values).catch(error => ({obstacle: error.message + '.'}))
   if (values === c.values) c.plan = plan
+  if (values === c.values && plan.waits && c === current) c.timer = setTimeout(look, WAITING_MS, c)
   redraw()
 }
 

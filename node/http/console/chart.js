@@ -35,7 +35,7 @@ export function figure(title, {data}, name, format, now) {
   const series = {values: all.values.slice(from), partial: all.partial.slice(from)}
   const last = series.values.at(-1), least = series.partial.at(-1)
   const begin = data?.end_ms - (series.values.length - 1) * data?.step_ms
-  const shown = keep(`peak ${place().path} ${name}`, () => ({peak: 0}))
+  const shown = keep(`peak ${place().path} ${name} ${all.name}`, () => ({peak: 0}))
   shown.peak = Math.max(shown.peak, now?.number ?? 0)
   const highest = Math.max(peak(series), shown.peak), most = highest > 0 && `peak ${format(highest)}`
   const {value, isPartial} = now ?? {value: format(last ?? least), isPartial: last == null && least != null}

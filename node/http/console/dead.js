@@ -112,7 +112,7 @@ function list(filter) {
     ${button('Discard all…', needs('read', 'group', filter.group, () => settle('Discard', filter)))}</div>${table('Dead letters', [
       column(`Last failure, ${zone}`, 'mono', 'last_failure_ms', time),
       ['Original', 'mono', l => html`<a href="#/topics/${encodeURIComponent(l.original_topic)}?partition=${l.original_partition}&from_offset=${
-        l.original_offset}&oldest_first=true">${!filter.topic && l.original_topic + '/'}${l.original_partition}/${l.original_offset}</a>`],
+        l.original_offset}&oldest_first=true&record=${l.original_partition}/${l.original_offset}">${!filter.topic && l.original_topic + '/'}${l.original_partition}/${l.original_offset}</a>`],
       column('Attempts', 'n', 'attempts', count),
       ['Reason', '', l => textOf(l, 'reason'), 'reason'],
       ['Key', 'mono key', l => brief(l, 'key')],
@@ -125,6 +125,14 @@ function list(filter) {
 function ownersOf(name, configs, owning) {
   const naming = configs.map(c => c.value === name && DEAD_TOPIC_KEY.exec(c.name)?.[1]).filter(Boolean)
   return [...new Set([...naming, ...owning.filter(g => [PREFIX + g, g + '.retry', g + '.failed'].includes(name))])]
+}
+
+// Those of all its topics, whatever its dead-letter topic is called.
+export function groupDeadLetters({id, name, q}) {
+  const filter = {group: name, reason: q.reason, key: q.key, avro_bytes: q.avro_bytes}
+  return html`<h1>Dead letters of <a href="#/groups/${id}">${name}</a></h1>
+    <form class="apart" data-submit="${on(go)}"><div class="fields">${field('Reason contains', 'reason', q.reason)}${field('Key', 'key', q.key)}</div>
+    <div class="row apart"><button>Show</button></div></form><div>${list(filter)}</div>${same(command('list', filter))}`
 }
 
 export function deadLetters({id, name, q}) {

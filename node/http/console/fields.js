@@ -44,7 +44,7 @@ export const wantsFields = q => !!(q.field || q.value_contains || q.columns)
 // The searched fields that the rows have, and then the chosen ones.
 export function fieldColumns(q, rows) {
   const searched = [...[...(q.field ?? '').matchAll(CONDITION)].map(([, path]) => path),
-    ...q.value_contains ? pathsWith(jsonOf(rows[0]), q.value_contains).slice(0, 2) : []]
+    ...q.value_contains && rows.length ? pathsWith(jsonOf(rows[0]), q.value_contains).slice(0, 2) : []]
   const chosen = (q.columns ?? '').split(',').map(path => path.trim())
   return [...new Set([...searched.filter(path => rows.some(row => valuesAt(row, path).length)), ...chosen])]
     .filter(Boolean).slice(0, COLUMNS_MAX).map(fieldColumn)

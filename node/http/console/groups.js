@@ -1,10 +1,12 @@
 // Consumer groups: the list, one group, and the changes to it.
-import {NUMBER, PAGE, TIME, atLeast, button, capped, change, column, commas, count, empty, erase, field, figure, filter, get, head, html, idOf, loaded,
+import {NUMBER, PAGE, TIME, actions, atLeast, button, capped, change, column, commas, count, empty, erase, field, figure, filter, get, head, html, idOf, loaded,
   many, none, paged, paging, period, post, query, same, seconds, select, silent, sum, textOf, topicLink, use, useActivity, useHistory, word,
   zone} from './common.js'
-import {LOSS_IN, LOST, STATUS, groupStatus} from './lag.js'
+import {groupDeadLetters} from './dead.js'
+import {ALERTS, LOSS_IN, LOST, STATUS, groupStatus} from './lag.js'
 import {queues} from './queues.js'
 import {needs} from './rights.js'
+import {recordActions, running} from './skip.js'
 
 const OFFSETS_AT_ONCE = 2000
 const SHARE_QUEUE = 0 // a kind of queue
@@ -28,7 +30,8 @@ export const groupList = (answer, topic) => html`
     ['Name', '', g => html`<b>${groupLink(g)}</b>`, 'name'],
     column('State', '', 'state'),
     ['Topics', 'rest', g => commas(g.topics.map(topicLink))],
-    STATUS, ...lagColumns(topic && ' on this topic'), LOST,
+    STATUS, ALERTS, ...lagColumns(topic && ' on this topic'), LOST,
+    ['Dead letters', 'n', g => g.dead_letters > 0 ? html`<a class="link" href="#/groups/${idOf(g)}/dead">${count(g.dead_letters)}</a>` : count(g.dead_letters), 'dead_letters'],
   ], total > MEASURED_GROUPS_MAX ? groups : groups.map(g => withCurrentLag(g, topic)), total),
   total > MEASURED_GROUPS_MAX && html`<p class="soft apart">Lag is sampled every 10 s. Open a group for its current lag.</p>`] : !nodes_silent &&
     empty('No consumer groups', 'A group appears when a consumer joins it:', `cairn consume --topic ${word(topic ?? 'orders')} --group billing`))}
@@ -72,8 +75,6 @@ async function planReset(offsets, to, value) {
   return plan
 }
 
-const running = g => g.members.length > 0 && `Stop its ${many(g.members.length, 'member')} first: ${
-  g.members.slice(0, 5).map(m => `${textOf(m, 'client_id')} at ${m.host.replace('/', '')}`).join(', ')}.`
 const committed = g => g.offsets.map(p => p.committed).join()
 
 // What a reset or a deletion means for retries and dead letters. A coordinator before 0.6.0 cannot count them.
@@ -101,19 +102,24 @@ async function withRetryTopic(id, g, retry, plan, to, value) {
   return [[...plan, ...rewound.flat()], retries]
 }
 
-const reset = ({id, name}) => change({
+const ALL_TOPICS = '*', UNCHOSEN = ['', 'Choose…']
+
+// Nothing is preselected, because any default would skip or repeat records.
+const reset = ({id, name}, choices = []) => change({
   title: `Reset offsets of group "${name}"`,
   verb: 'Reset',
-  values: {to: 'earliest', topic: ''},
+  values: {to: '', topic: ''},
   fields(v) {
-    const input = TARGETS.find(([to]) => to === v.to)[2]
-    return [field('Topic', 'topic', v.topic, html`placeholder="all"`), select('Reset to', 'to', v.to, TARGETS),
+    const input = TARGETS.find(([to]) => to === v.to)?.[2]
+    return [select('Topic', 'topic', v.topic, [UNCHOSEN, ...choices.map(topic => [topic]), [ALL_TOPICS, 'All topics']]),
+      select('Reset to', 'to', v.to, [UNCHOSEN, ...TARGETS]),
       input && field(input[0], v.to, v[v.to], input[1])]
   },
-  async preview({to, topic, [to]: value}) {
-    const [, , input, option] = TARGETS.find(target => target[0] === to)
-    if (input && !value) return {}
+  async preview({to, topic: choice, [to]: value}) {
+    const [, , input, option] = TARGETS.find(target => target[0] === to) ?? [], topic = choice !== ALL_TOPICS && choice
     const g = await get('groups/:' + id), own = g.offsets.filter(p => p.topic !== name + '.failed') // the nodes read that one
+    choices = [...new Set(own.map(p => p.topic))]
+    if (!choice || !to || input && !value) return {}
     const retry = hasRetries(g) && name + '.retry'
     const chosen = await planReset(own.filter(p => topic ? p.topic === topic : p.topic !== retry), to, value)
     const [plan, retries] = await withRetryTopic(id, g, !topic && retry, chosen, to, value)
@@ -128,7 +134,8 @@ const reset = ({id, name}) => change({
       warning: sentences(retries.warnings),
       obstacle: g.protocol_type === 'share' ? 'A share group has no committed offsets.' : running(g) ||
         (forbidden && `You need the permission "read" on topic "${forbidden}".`) || (!items.length && 'No offset would change.'),
-      confirm: skips > 0 && name,
+      waits: g.members.length > 0,
+      confirm: name,
       command: `cairn group reset-offsets ${word(name)} ${topic ? '--topic ' + word(topic) : '--all-topics'} ${option}${
         input ? ' ' + (to === 'time' ? new Date(value).toJSON() : +value) : ''} --no-dry-run`,
       async run() {
@@ -171,7 +178,9 @@ function tasks(members) {
     list('Active tasks', 'active'), list('Standby tasks', 'standby')], instances)}`
 }
 
-function details({members, offsets, protocol_type}, total) {
+const isStuck = p => p.status === 'stalled' || p.status === 'stopped'
+
+function details(at, {members, offsets, protocol_type}, total) {
   const isShare = protocol_type === 'share'
   const owners = new Map(members.flatMap(m => m.partitions.map(p => [`${p.topic}/${p.partition}`, textOf(m, 'client_id')])))
   const owner = p => owners.get(`${p.topic}/${p.partition}`)
@@ -182,6 +191,7 @@ function details({members, offsets, protocol_type}, total) {
     [isShare ? 'First unfinished offset' : 'Committed offset', 'n mono', p => p.committed ?? none('none'), 'committed'],
     column('End offset', 'n mono', 'end'),
     STATUS, ...lagColumns(), LOSS_IN, LOST,
+    ...!isShare && offsets.some(isStuck) ? [actions(p => isStuck(p) && recordActions(at, p))] : [],
   ], offsets, total)}<div>${members.length > 0 && html`<h2>Members</h2>${capped('Members', [
     ['Client ID', '', m => textOf(m, 'client_id'), 'client_id'],
     ['Host', 'mono', m => m.host.replace('/', ''), 'host'],
@@ -197,6 +207,7 @@ function totals({data, total}, id) {
 }
 
 export function group(at) {
+  if (at.tab === 'dead') return groupDeadLetters(at)
   const answer = use(`groups/:${at.id}?${paging()}`), past = useHistory('group=' + at.id), all = totals(answer, at.id)
   const left = answer.error?.answer // by a deleted group
   const isPartial = all.lag == null && all.partial_lag > 0, isShare = answer.data?.protocol_type === 'share'
@@ -206,5 +217,5 @@ export function group(at) {
   return html`${head(at.name, answer, sentence, [period(), !isShare && button('Reset offsets…', needs('read', 'group', at.name, () => reset(at))), button('Delete…', needs('delete', 'group', at.name, () => deleteGroup(at)))])}
     <div class="panel tiles apart">${figure('Lag', past, 'lag', count, {value: count(lag), number: lag, isPartial})}
       ${figure('Time lag', past, 'lag_seconds', seconds, {value: seconds(age), number: age, isPartial})}</div>
-    ${left?.account ? groupStatus(at, {...left, offsets: []}) : loaded(answer, g => [groupStatus(at, g), html`<div>${queues(at, g)}</div>`, details(g, answer.total)])}${same('cairn group describe ' + word(at.name))}`
+    ${left?.account ? groupStatus(at, {...left, offsets: []}) : loaded(answer, g => [groupStatus(at, g), html`<div>${queues(at, g)}</div>`, details(at, g, answer.total)])}${same('cairn group describe ' + word(at.name))}`
 }

@@ -1,9 +1,11 @@
 // The status of a consumer group and of its partitions, and its account.
-import {button, change, column, count, dot, field, html, many, none, note, post, seconds, tile, word} from './common.js'
+import {button, change, column, count, dot, field, html, many, none, note, post, query, seconds, textOf, tile, time, use, word, zone} from './common.js'
 import {needs} from './rights.js'
+import {recordActions} from './skip.js'
 
 const STATUSES = {
   keeping_up: ['ok', 'Keeping up'],
+  waiting: ['warning', 'Waiting for a transaction'],
   catching_up: ['ok', 'Catching up'],
   falling_behind: ['warning', 'Falling behind'],
   failing: ['error', 'Failing'],
@@ -28,6 +30,8 @@ function statusOf({status, catch_up_seconds, needs_attention}) {
 }
 
 export const STATUS = ['Status', '', statusOf, 'status']
+const alerts = g => [g.objective_seconds > 0 && html`<span class="tag">watched</span> `, g.muted && html`<span class="tag warning">muted</span>`]
+export const ALERTS = ['Alerts', '', alerts, g => (g.objective_seconds > 0) + 2 * g.muted]
 export const LOST = column('Lost', 'n', 'lost_records', count)
 export const LOSS_IN = column('Deleted unread in', 'n', 'loss_in_seconds', s => s == null ? none('none') : seconds(s))
 
@@ -60,17 +64,27 @@ const setObjective = ({name}, now) => change({
   },
 })
 
-function stall({topic, partition, committed, stalled_seconds, member}) {
+function stall(at, g, p) {
+  const {topic, partition, committed, stalled_seconds, member} = p
   const where = committed != null ? `at offset ${committed}` : 'without a commit'
   const who = member ? `member ${member.id ?? ''} on host ${member.host.replace('/', '')}` : 'it is assigned to no member'
-  return note(`${topic}/${partition} has been stalled for ${seconds(stalled_seconds)} ${where}: ${who}.`, 'bad')
+  return note(html`${topic}/${partition} has been stalled for ${seconds(stalled_seconds)} ${where}: ${who}.
+    ${g.protocol_type !== 'share' && recordActions(at, p)}`, 'bad')
+}
+
+// The list has the oldest transaction first, and only those that the user may describe.
+function transactionWait({topic, partition, status}) {
+  const place = `${topic}/${partition}`, t = use('transactions?all=false').data?.transactions.find(t => t.partitions.includes(place))
+  return note(html`${place} waits for ${t ? html`the transaction <a href="#/transactions?${query({find: textOf(t, 'id')})}">${textOf(t, 'id')}</a>,
+    which has been open for ${seconds(t.open_ms / 1000)} (timeout ${seconds(t.timeout_ms / 1000)})`
+    : html`<a href="#/transactions">an open transaction</a>`}.`, status === 'stalled' ? 'bad' : status === 'keeping_up' && 'info')
 }
 
 // Only a group that has more than unread records needs it.
-function account(a) {
+function account({id}, a) {
   if (!a || !(a.retrying_records + a.dead_letters + a.dropped_records + a.lost_records)) return ''
   const states = [['Unread', a.unread_records, 'No attempt has ended yet'], ['Retrying', a.retrying_records, 'They wait for another attempt'],
-    ['Open dead letters', a.dead_letters, a.dead_letter_age_seconds != null ? `The oldest is ${seconds(a.dead_letter_age_seconds)} old` : 'Neither redriven nor discarded'],
+    [html`<a href="#/groups/${id}/dead">Open dead letters</a>`, a.dead_letters, a.dead_letter_age_seconds != null ? `The oldest is ${seconds(a.dead_letter_age_seconds)} old` : 'Neither redriven nor discarded'],
     ['Dropped or lost', a.dropped_records + a.lost_records, `${count(a.dropped_records)} dropped, ${count(a.lost_records)} lost`]]
   return html`<h2>Account</h2><div class="panel tiles figures">${states.map(([title, n, text]) =>
     tile(title, count(n), !a.complete, html`<p class="soft">${text}</p>`))}</div>`
@@ -79,7 +93,7 @@ function account(a) {
 // `g` is the group's document. Its status covers all partitions, also those on other pages.
 export function groupStatus(at, g) {
   if (!g.status) return ''
-  const settings = [g.objective_seconds > 0 && ` Lag objective: ${seconds(g.objective_seconds)}.`, g.muted && ' Warnings are muted.']
+  const settings = [g.objective_seconds > 0 && ` Lag objective: ${seconds(g.objective_seconds)}.`, g.muted && ` Warnings are muted${g.muted_until_ms > 0 ? ` until ${time(g.muted_until_ms)} ${zone}` : ''}.`]
   const letters = g.account?.lost_dead_letters ?? 0, dropped = g.account?.dropped_records ?? 0
   const findings = [...g.alarms, ...g.notes ?? []]
   const uncounted = !g.account?.complete && findings.some(code => ['group_lost_records', 'group_dead_letters_lost'].includes(code))
@@ -93,6 +107,7 @@ export function groupStatus(at, g) {
     ${note(g.alarms.includes('group_retention_risk') && `Retention may delete unread records in ${seconds(g.loss_in_seconds)}.`)}
     ${note(findings.map(code => WARNINGS[code]).filter(Boolean).join(' '))}
     ${note(g.topics_hidden && 'The group also reads topics that you may not describe. Their lag is missing.')}
-    <div>${g.offsets.filter(p => p.status === 'stalled').slice(0, STALLS_SHOWN).map(stall)}</div>
-    <div>${account(g.account)}</div>`
+    <div>${g.offsets.filter(p => p.waits_for_transaction).slice(0, STALLS_SHOWN).map(transactionWait)}</div>
+    <div>${g.offsets.filter(p => p.status === 'stalled' && !p.waits_for_transaction).slice(0, STALLS_SHOWN).map(p => stall(at, g, p))}</div>
+    <div>${account(at, g.account)}</div>`
 }

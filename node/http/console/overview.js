@@ -1,5 +1,5 @@
 // The cluster's findings, throughput and replica placement.
-import {bar, count, dot, figure, head, html, loaded, many, none, note, perSecond, period, query, rate, same, seconds, textOf, unknown, use,
+import {bar, count, dot, figure, head, html, idOf, loaded, many, none, note, perSecond, period, query, rate, same, seconds, textOf, unknown, use,
   useHistory} from './common.js'
 import {countLettersOnce, findingList} from './findings.js'
 import {groupLink} from './groups.js'
@@ -37,6 +37,14 @@ function furthest({data}) {
   const lag = first?.lag_seconds ?? (first?.partial_lag > 0 ? first.partial_lag_seconds : null)
   if (!first) return {value: data && !isPartial ? none('no groups') : unknown}
   return lag == null ? {value: unknown} : {isPartial, number: lag, value: html`${seconds(lag)} <small>${lag > 0 && groupLink(first)}</small>`}
+}
+
+// A debugging consumer that is days behind must not hide the groups that matter. The chart is that of the group shown.
+function highestLag(past) {
+  const watched = use('activity/groups?watched=true&limit=1'), first = watched.data?.groups[0]
+  return first?.objective_seconds > 0
+    ? figure('Highest lag of watched groups', useHistory('group=' + idOf(first)), 'lag_seconds', seconds, furthest(watched))
+    : figure('Highest consumer lag', past, 'lag_seconds', seconds, watched.data || watched.error ? furthest(use('activity/groups?limit=1')) : {value: unknown})
 }
 
 function node(n, status, survey, each) {
@@ -85,7 +93,7 @@ export function overview() {
   const survey = check.data?.findings.some(f => /^mov(ing|e_)/.test(f.code)) ? useMoves() : {}, up = all.filter(n => n.alive).length
   return html`${head(headline(status, check), status, summary, period())}
     <div class="panel tiles figures apart">${traffic(past)}
-      ${figure('Highest consumer lag', past, 'lag_seconds', seconds, furthest(use('activity/groups?limit=1')))}</div>
+      ${highestLag(past)}</div>
     ${note(up < all.length && `Figures marked as partial come from the ${many(up, 'node')} that ${up === 1 ? 'is' : 'are'} up.`)}
     <h2>Needs attention</h2>${loaded(check, data => problems(data, all))}
     <h2>Replica placement</h2>${loaded(use('nodes'), nodes => (isLarge(nodes) ? rackMap : map)(nodes, status, survey))}

@@ -18,13 +18,13 @@ export const brief = (item, name, charsMax) => item[name] === null ? none('null'
 export const avroBytes = (q, hasGuessed) => (hasGuessed || q.avro_bytes) && [['with-length', 'With length'], ['without-length', 'Without length']]
   .map(([form, text]) => toggle(text, q.avro_bytes === form, () => go({avro_bytes: q.avro_bytes === form ? null : form})))
 
-async function read({topic, partition, offset, avro_bytes}, how) {
+async function read({topic, partition, offset, avro_bytes, uncommitted}, how) {
   let line, warnings
-  await search(topic, {partition, from_offset: offset, before_offset: offset + 1, ...avro_bytes && {avro_bytes}, ...how}, null, (lines, progress) => {
+  await search(topic, {partition, from_offset: offset, before_offset: offset + 1, uncommitted: !!uncommitted, ...avro_bytes && {avro_bytes}, ...how}, null, (lines, progress) => {
     line ??= lines[0]
     warnings = progress.warnings
   })
-  if (!line) throw new Error('This record has been deleted')
+  if (!line) throw new Error('This record has been deleted, or does not exist')
   return {...JSON.parse(line), warnings}
 }
 
@@ -119,10 +119,10 @@ function load(row) {
 }
 
 export function record(row, q, close) {
-  const state = keep(`record ${row.topic} ${row.partition} ${row.offset} ${row.avro_bytes}`, () => load(row))
+  const state = keep(`record ${row.topic} ${row.partition} ${row.offset} ${row.avro_bytes} ${row.uncommitted}`, () => load(row))
   const attempt = action => () => action(row).catch(error => toast(error.message + '.'))
   return html`<section class="panel pad" tabindex="-1" aria-label="Record"><h2>Partition ${row.partition}, offset ${row.offset}</h2>
-    <p class="soft">${exactTime(row.timestamp_ms)} ${zone}</p>
+    <p class="soft">${state.raw && `${exactTime(state.raw.timestamp_ms)} ${zone}`}</p>
     <div class="row apart">${button('Copy value', attempt(copy))}${button('Download', attempt(download))}
     ${button('Resend…', needs('write', 'topic', '', attempt(again)))}${button('Close', close, 'sp')}</div>
     ${note(state.error?.message, 'bad')}${note(state.readable?.warnings[0]?.replace(/^.*?offset \d+:/, 'Not decoded:').concat('.'))}

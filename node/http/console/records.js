@@ -21,7 +21,7 @@ const command = (name, q) => [`cairn consume --topic ${word(name)} --schema`,
 function submit(values) {
   for (const key of ['since_ms', 'until_ms']) values[key] &&= Math.max(1, +new Date(values[key]))
   round++
-  go(values)
+  go({...values, record: null})
 }
 
 function form(q, {hasHidden, hasGuessed}, exportAll) {
@@ -58,9 +58,17 @@ function status(run, verb) {
     <div>${run.progress?.warnings.map(text => note(`${text[0].toUpperCase()}${text.slice(1)}.`))}</div>`
 }
 
-function choose(search, row) {
+// The open record stands in the address as PARTITION/OFFSET.
+const placeOf = row => `${row.partition}/${row.offset}`
+
+function chosenIn(topic, q) {
+  const [, partition, offset] = /^(\d{1,9})\/(\d{1,15})$/.exec(q.record) ?? []
+  return offset && {topic, partition: +partition, offset: +offset, avro_bytes: q.avro_bytes, uncommitted: !!q.uncommitted}
+}
+
+function choose(row) {
   const from = document.querySelector('tr.on button')
-  search.chosen = row
+  go({record: row && placeOf(row)})
   draw()
   const panel = document.querySelector('.two > section')
   // On a phone it stands above the table, and its nearest end would be the bottom.
@@ -69,8 +77,8 @@ function choose(search, row) {
 }
 
 function results(search, name, q, readOnly) {
-  const {shown, chosen, progress} = search
-  if (!shown.length) {
+  const {shown, progress} = search, chosen = chosenIn(search.topic, q)
+  if (!shown.length && !chosen) {
     return search.loading ? bones : progress?.done && (search.hasConditions || progress.warnings.length
       ? empty('No matching records', progress.warnings.length ? 'Matches may be missing; see above.' : 'The search is complete.')
       : readOnly ? empty('No records yet') : empty('No records yet', 'To produce one:', `echo hello | cairn produce --topic ${word(name)}`))
@@ -83,13 +91,13 @@ function results(search, name, q, readOnly) {
     ['Key', 'mono key', r => cell(r, 'key', q.key_format), 'key'],
     ...fields,
     ...ifRoom(['Value', 'mono rest', r => cell(r, 'value', q.value_format)]),
-  ], shown, r => html`class="${r === chosen && 'on'}" data-click="${on(() => choose(search, r))}"`)}
-  ${chosen && record({...chosen, avro_bytes: search.request.avro_bytes}, q, () => choose(search, null))}</div><div class="apart">${shown.length > 20 && goOn(search)}</div>`
+  ], shown, r => html`class="${placeOf(r) === q.record && 'on'}" data-click="${on(() => choose(r))}"`)}
+  ${chosen && record(chosen, q, () => choose(null))}</div><div class="apart">${shown.length > 20 && goOn(search)}</div>`
 }
 
 export function records({id, name, q, readOnly}) {
   const given = CONDITIONS.filter(([key]) => q[key]).map(([key]) => [key, q[key]])
-  const request = {...Object.fromEntries(given), ...q.avro_bytes && {avro_bytes: q.avro_bytes}, schema: true, uncommitted: !!q.uncommitted, oldest_first: !!q.oldest_first}, key = `${id} ${query({...q, sort: null, desc: null, key_format: null, value_format: null})} ${round}`
+  const request = {...Object.fromEntries(given), ...q.avro_bytes && {avro_bytes: q.avro_bytes}, schema: true, uncommitted: !!q.uncommitted, oldest_first: !!q.oldest_first}, key = `${id} ${query({...q, record: null, sort: null, desc: null, key_format: null, value_format: null})} ${round}`
   const search = keep('search ' + key, () => Object.assign(new Search(id, request, !!q.follow, wantsFields(q)), {hasConditions: given.length > 0}))
   const saving = search.exports && keep(`export ${key} ${search.exports}`, () => {
     const run = new Export(id, request)

@@ -58,6 +58,7 @@ struct group_sample {
     int64_t tick;
     struct lag_sum sum;
     uint64_t committed; /* the sum of its offsets */
+    int64_t dead_letters; /* open ones; -1: not known */
     struct topic_sample *topics;
     uint32_t n_topics;
     UT_hash_handle hh;

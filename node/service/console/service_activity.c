@@ -237,6 +237,7 @@ static bool add_group(struct service_question *q, const struct coordinator_liste
     g->objective_ms = objective_ms;
     g->muted = muted;
     sample = sees_figures(q, sample) ? sample : NULL;
+    g->dead_letters = sample != NULL ? sample->dead_letters : -1;
     for (uint32_t i = 0; sample != NULL && i < MIN(sample->n_topics, TOPICS_NAMED_MAX); i++) {
         const char *name = topic_name(q, &sample->topics[i].id);
         if (name != NULL && (g->topics[g->n_topics++] = strdup(name)) == NULL) {

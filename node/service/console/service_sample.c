@@ -74,6 +74,7 @@ static void add_up(struct group_sample *g, const struct service_lag_group *from)
         add_part(&g->topics[g->n_topics - 1].sum, p);
         g->committed += (uint64_t)MAX(MIN(p->offset, p->end_offset), 0);
     }
+    g->dead_letters = from->has_account && from->account.complete ? from->account.dead_letters : -1;
     g->sum.verdict = from->verdict; /* without the alarms of a muted group */
 }
 
