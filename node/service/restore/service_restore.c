@@ -10,6 +10,7 @@
 #include "proto/native/erased_keys.h"
 
 #define TIMEOUT_MAX_MS 10000u
+#define UNAPPLIED_NAMED_MAX 5 /* topics */
 #define PREVIEW_WAIT_MS 1000u /* then the client is told to repeat its request */
 
 static void fail(struct service_restore *r, int error, const char *text)
@@ -65,16 +66,25 @@ static void page_losses(const Cairn__Native__RestoreRequest *request, Cairn__Nat
     job->n_losses = MIN(job->n_losses - first, MIN(request->losses_max, RESTORE_LOSSES_MAX));
 }
 
+/* A response has room for few warnings, so the findings name the rest. */
 static void note_unapplied_erasures(const struct metadata_fsm *m, struct restore_notes *notes,
                                     Cairn__Native__RestoreResponse *response)
 {
     char text[ERASED_KEYS_TEXT_SIZE];
+    size_t n = 0;
 
     list_for_each (pos, metadata_fsm_topics(m)) {
         const struct metadata_topic *t = list_entry(pos, struct metadata_topic, link);
-        if (restore_job_has_topic(m, t) && erased_keys_unapplied(t->name, t->erased_keys, text)) {
+        if (!restore_job_has_topic(m, t) || !erased_keys_unapplied(t->name, t->erased_keys, text)) {
+            continue;
+        }
+        if (++n <= UNAPPLIED_NAMED_MAX) {
             restore_warn(notes, response, "the %s. After the finish, repeat \"cairn erase key\" there", text);
         }
+    }
+    if (n > UNAPPLIED_NAMED_MAX) {
+        restore_warn(notes, response, "%zu restored topics in all may have erased records: see \"cairn cluster check\"",
+                     n);
     }
 }
 
