@@ -661,6 +661,36 @@ def restores():
         check("erasure_not_restored" not in cairn.attempt("cluster check --json").stdout, "the finding stays")
 
 
+def damaged_restores():
+    """The source's first request is only in a part of its backup that cannot be read."""
+    with Cluster.started(BUILD, nodes=1, config=CONFIG) as old, Cluster.started(BUILD, nodes=1, config=CONFIG) as new:
+        source, cairn, bucket = Cairn(old), Cairn(new), Path(old.dir, "bucket")
+        bucket.mkdir()
+        for i in range(30):  # more than a response has warnings
+            source.run(f"topic create orders-{i} -p 1")
+        source.run("produce orders-0 -K =", stdin="c-1=his\n")
+        source.run(f"config alter bucket.url=file://{bucket} backup.interval.ms=3600000 backup.pause.max.ms=5000")
+        source.run("backup now --timeout 120s")
+        restore = f"restore --from file://{bucket}"
+        before = cairn.json(f"{restore} --dry-run")["point"]
+        intact = set(bucket.glob("*/*/*"))
+        source.run("config alter erase.deadline.ms=90d")
+        source.run("erase key orders-0 c-1")
+        source.run("backup now --timeout 120s")
+        old.power_cut()
+
+        for folder, options, says in ("points", f"--point {before}", "30 restored"), ("packs", "--skip-damaged", ""):
+            later = {path: path.read_bytes() for path in set(bucket.glob(f"*/{folder}/*")) - intact}
+            for path, content in later.items():
+                path.write_bytes(bytes(len(content)))
+            cairn.run(f"{restore} {options} --timeout 120s", says=says)
+            equal(values(cairn, "orders-0"), ["his"])
+            cairn.run("cluster check", None, says="orders-0 may have erased records")
+            cairn.run("restore cancel --yes")
+            for path, content in later.items():
+                path.write_bytes(content)
+
+
 def least_rights():
     """Alter on the cluster is enough. A command is one event in the audit log, and its output has only the result."""
     with Locksmith.of_new_cluster(BUILD, 1) as smith:
@@ -766,6 +796,6 @@ def space():
 
 if __name__ == "__main__":
     for name in sys.argv[2:]:
-        scenarios = (codecs, loss, restarts, commands, space, standby, dumps, restores)
+        scenarios = (codecs, loss, restarts, commands, space, standby, dumps, restores, damaged_restores)
         {scenario.__name__: scenario for scenario in scenarios}[name]()
         say("ok " + name)

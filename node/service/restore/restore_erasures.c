@@ -176,6 +176,14 @@ static const struct metadata_fsm *newest_metadata(const struct task *t)
     return e->points.newest.metadata != NULL ? e->points.newest.metadata : e->saved->metadata;
 }
 
+/* Even the source's first request may be in the part of its backup that cannot be read. */
+static bool damage_may_hide_requests(const struct erasures *e)
+{
+    bool is_cut_short = e->points.newest.metadata == NULL && e->saved->damaged[0].kind != OBJECT_NONE;
+
+    return !e->is_own && (e->points.n_damaged > 0 || (is_cut_short && e->requests.is_behind));
+}
+
 static void begin_topic(struct task *t, const struct metadata_topic *topic)
 {
     const struct metadata_fsm *own = service_metadata(t->service);
@@ -195,9 +203,7 @@ static void begin_topic(struct task *t, const struct metadata_topic *topic)
         fail(t, err_text(rv));
         return;
     }
-    if (e->points.n_damaged > 0 && metadata_fsm_erasure(newest)->keys_index != 0) {
-        q->has_unknown = true; /* the source does erase keys, and the damaged points may list more requests */
-    }
+    q->has_unknown = q->has_unknown || damage_may_hide_requests(e);
     for (size_t i = 0; i < q->n; i++) {
         lacks_keys = lacks_keys || topic_requests_lacks_keys(q, &q->items[i]);
     }
