@@ -73,6 +73,12 @@ void restore_print_missing_configs(const Cairn__Native__RestoreResponse *respons
     if (names_bucket) {
         printf("In a drill, do not set the source's bucket.\n");
     }
+    for (size_t i = 0; i < response->n_missing_configs && !response->job->spec->applies_erasures; i++) {
+        if (strcmp(response->missing_configs[i]->key, "erase.deadline.ms") == 0) {
+            printf("Erased records may be back. After the finish, repeat \"cairn erase key\" before applications "
+                   "start.\nThen wait with \"cairn erase now --until unreadable\".\n");
+        }
+    }
 }
 
 void restore_print_warnings(const Cairn__Native__RestoreResponse *response)

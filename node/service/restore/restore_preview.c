@@ -8,7 +8,6 @@
 
 #include "node/fsm/cluster_features.h"
 #include "node/fsm/metadata/cluster_config.h"
-#include "node/fsm/metadata/metadata_erasure.h"
 #include "node/fsm/metadata/offsets_topic.h"
 #include "node/service/admin/mirror_ownership.h"
 #include "node/service/backup/key_survey.h"
@@ -349,19 +348,6 @@ static void warn_about_damage(struct restore_preview *p, const struct restore_fo
     }
 }
 
-static void warn_about_erasures(struct restore_preview *p)
-{
-    bool has_erased = metadata_fsm_erasure(p->saved.metadata)->keys_index != 0 ||
-                      metadata_fsm_erasure(service_metadata(p->task->service))->keys_index != 0;
-
-    if (has_erased && !p->spec.applies_erasures) {
-        restore_warn(&p->notes, &p->response,
-                     "below cluster version %d, a restore can bring back the records of erased keys. Run \"cairn "
-                     "cluster upgrade --finalize\" first, or repeat \"cairn erase key\" after the finish",
-                     RESTORE_ERASURES_VERSION);
-    }
-}
-
 /* ---- reading ---- */
 
 static bool is_dry_run(const struct restore_preview *p)
@@ -396,7 +382,6 @@ static void complete_plan(struct task *t, struct restore_forecast *forecast)
     check_field_keys(p);
     warn_about_damage(p, forecast);
     restore_note_left_out(p->task->service, &p->saved, &p->spec, &p->notes, &p->response);
-    warn_about_erasures(p);
     if (p->spec.topic_count == 0) {
         restore_warn(&p->notes, &p->response, "no topic is restored: check --from, --cluster and --time");
     }

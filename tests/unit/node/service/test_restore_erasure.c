@@ -558,13 +558,19 @@ static int setup_old_version(void **state)
     return 0;
 }
 
-static void an_older_cluster_version_only_warns(void **state)
+static void an_older_cluster_version_warns_and_names_the_first_request(void **state)
 {
     uint64_t before = begin();
-    (void)erase("7");
+    char text[64];
+
+    (void)snprintf(text, sizeof text, "for request %" PRIu64 " (topic t,", erase("7"));
+    (void)erase("8");
+    restore(take_point());
+    assert_non_null(strstr(warning, text));
+    end_restore(RESTORE(CANCEL));
 
     restore(before);
-    assert_non_null(strstr(warning, "can bring back the records of erased keys"));
+    assert_non_null(strstr(warning, text));
     assert_int_equal(count("7"), BATCHES);
     assert_int_equal(ask_erase(CAIRN__NATIVE__ERASE_ACTION__ERASE_CONFIRM, "copy", "", 0), ERR_VERSION);
 }
@@ -585,7 +591,8 @@ int main(void)
         TEST(a_compacted_topic_keeps_the_tombstone_of_a_waiting_request),
         TEST(a_topic_that_was_tiered_afterwards_stays_free_of_the_key),
         TEST(a_lost_request_is_named_until_it_is_repeated_or_confirmed),
-        cmocka_unit_test_setup_teardown(an_older_cluster_version_only_warns, setup_old_version, teardown_backup),
+        cmocka_unit_test_setup_teardown(an_older_cluster_version_warns_and_names_the_first_request, setup_old_version,
+                                        teardown_backup),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
