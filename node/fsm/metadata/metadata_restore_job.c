@@ -385,7 +385,7 @@ static int cancel(struct metadata_fsm *m, const Cairn__Native__ChangeRestore *c,
     int rv = removes_settings && !MUTANT(RESTORE_CANCEL_KEEPS_SETTINGS) ? restore_undo_all(m, index) : 0;
 
     reply->value = removes_settings;
-    restore_erasures_cancel(m);
+    restore_erasures_cancel(m, index);
     restore_job_free(m);
     return rv != 0 ? rv : metadata_purge_restored_topics(m, c->id);
 }

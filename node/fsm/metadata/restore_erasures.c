@@ -89,11 +89,21 @@ void restore_erasures_finish(struct metadata_fsm *m, uint64_t index)
     }
 }
 
-void restore_erasures_cancel(struct metadata_fsm *m)
+/* Deleting the topics leaves their bytes on the disks, also those of the requests that were not applied. */
+void restore_erasures_cancel(struct metadata_fsm *m, uint64_t index)
 {
+    struct restore_job *job = m->restore_job;
     struct metadata_erasure *e = &m->erasure;
     uint32_t n = 0;
 
+    job->has_erasures = job->has_erasures || job->n_keys > 0;
+    list_for_each (pos, &m->topics) {
+        const struct metadata_topic *t = list_entry(pos, struct metadata_topic, link);
+        if (t->restored_by == job->id && t->erased_keys != NULL && t->erased_keys->unapplied != NULL) {
+            job->has_erasures = true;
+        }
+    }
+    restore_erasures_finish(m, index);
     for (uint32_t i = 0; i < e->n_results; i++) {
         const struct metadata_partition *p = metadata_fsm_stored_partition(m, e->results[i]->first_group);
         if (e->results[i]->restored && p != NULL && p->topic->restored_by == m->restore_job->id) {

@@ -12,6 +12,6 @@ int restore_erasures_add(struct metadata_fsm *m, const Cairn__Native__RestoredEr
 void restore_erasures_drop_keys(struct restore_job *job);
 /* The job opens its topics with the command at @index, or deletes them. */
 void restore_erasures_finish(struct metadata_fsm *m, uint64_t index);
-void restore_erasures_cancel(struct metadata_fsm *m);
+void restore_erasures_cancel(struct metadata_fsm *m, uint64_t index);
 
 #endif

@@ -548,6 +548,25 @@ static void a_lost_request_is_named_until_it_is_repeated_or_confirmed(void **sta
     assert_false(has_finding(FINDING, "", ""));
 }
 
+/* Whether the request was applied or not, the deleted topic has left its records on the disks. */
+static void a_cancelled_restore_begins_a_round(void **state)
+{
+    uint64_t before = begin();
+
+    for (int is_lost = 0; is_lost < 2; is_lost++) {
+        set_config("bucket.url", is_lost ? "" : URL);
+        let_rounds_end();
+        (void)erase_without_trace(is_lost ? "8" : "7");
+        restore(before);
+        assert_int_equal(has_finding(FINDING, "", ""), is_lost);
+        uint64_t index = metadata_fsm_index(metadata());
+        end_restore(RESTORE(CANCEL));
+        RUN_UNTIL(erasure()->disks.id > index)
+        RUN_UNTIL(has_no_hashes("t"))
+        before = is_lost ? 0 : take_point();
+    }
+}
+
 static int setup_old_version(void **state)
 {
     door_defaults(&d);
@@ -591,6 +610,7 @@ int main(void)
         TEST(a_compacted_topic_keeps_the_tombstone_of_a_waiting_request),
         TEST(a_topic_that_was_tiered_afterwards_stays_free_of_the_key),
         TEST(a_lost_request_is_named_until_it_is_repeated_or_confirmed),
+        TEST(a_cancelled_restore_begins_a_round),
         cmocka_unit_test_setup_teardown(an_older_cluster_version_warns_and_names_the_first_request, setup_old_version,
                                         teardown_backup),
     };
