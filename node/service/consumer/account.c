@@ -163,7 +163,7 @@ struct group_account account_of(const struct service_lag_group *group, const str
     struct group_account a = {
         .letter_age_ms = -1, .letter_loss_in_ms = -1, .failing_ms = -1, .complete = !group->topics_hidden};
 
-    a.complete &= !group->queues_hidden && !group->queues_unreported;
+    a.complete &= !group->queues_hidden;
     for (uint32_t i = 0; i < group->n_all; i++) {
         if (group->parts[i].role != LAG_ROLE_DUE) {
             add_part(&a, group, g, &group->parts[i]);

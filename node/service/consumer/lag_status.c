@@ -505,6 +505,8 @@ static void evaluate_account(struct group_status *g, struct service_lag_group *g
         group->account.failing_ms = g->account.failing_ms;
         group->account.failing = g->account.failing;
     }
+    /* The silent partition may belong to another group, so it must not stop the trends and their warning. */
+    group->account.complete &= !group->queues_unreported;
     account_evaluate(&group->account, &g->history, gs);
     account_add_to(&group->account, &group->verdict);
     if (sees_all) {

@@ -777,6 +777,28 @@ static void outage_is_a_warning_that_outlasts_its_coordinator_but_poison_is_none
     assert_true(warns_after(5000, "group_failing", "115 wait for another attempt"));
 }
 
+static void outage_is_a_warning_although_another_groups_partition_is_offline(void **state)
+{
+    struct uuid failed = enable_retries("24");
+    struct uuid other;
+
+    assert_int_equal(door_create_topic(&d, "dlq.other", 3, 1, &other), 0);
+    set_topic_config("dlq.other", "errors.deadletterqueue.group.enable", "true");
+    set_config("group.lag.tolerance.seconds", "4");
+    door_kill(&d, 3);
+    door_run(&d, 35000);
+    int32_t epoch = join("g", "t", false);
+    write_records(&topic, 0, 1000);
+    write_records(&failed, 0, 100);
+    commit_as("g", "m", epoch, 1000);
+    assert_false(warns_after(30000, "group_failing", ""));
+    write_records(&topic, 0, 30);
+    write_records(&failed, 0, 15);
+    commit_as("g", "m", epoch, 1030);
+    assert_true(warns_after(30000, "group_failing", "115 wait for another attempt"));
+    assert_false(ask_lag("g", false)->account->complete);
+}
+
 /* The finding @code about dead letters is a note, and a warning while the group is watched. */
 static void expect_warning_only_if_watched(const char *code)
 {
@@ -1224,6 +1246,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(stopped_service_outlasts_a_restart, open_monitored, close_all),
         cmocka_unit_test_setup_teardown(stall_outlasts_its_coordinator, open_monitored, close_all),
         cmocka_unit_test_setup_teardown(outage_is_a_warning_that_outlasts_its_coordinator_but_poison_is_none,
+                                        open_monitored, close_all),
+        cmocka_unit_test_setup_teardown(outage_is_a_warning_although_another_groups_partition_is_offline,
                                         open_monitored, close_all),
         cmocka_unit_test_setup_teardown(dead_letters_are_open_then_expiring_then_lost, open_monitored, close_all),
         cmocka_unit_test_setup_teardown(deleted_topics_count_without_any_node_remembering_them, setup, close_all),
