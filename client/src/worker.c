@@ -411,11 +411,13 @@ static int configure(struct cairn_worker *w, const struct cairn_options *options
 {
     struct engine_queue *engine = &w->queue->engine;
     struct opening producer = {.worker = w, .error = error};
+    int retry_overdue = 0;
     const struct option_field fields[] = {
         {"concurrency", OPTION_U32, &engine->concurrency, 1, QUEUE_JOBS_MAX, NULL},
         {"threads", OPTION_U32, &w->thread_count, 0, QUEUE_JOBS_MAX, NULL},
         {"order", OPTION_CHOICE, &w->order, 0, 0, "none|key|partition"},
         {"max_hold_ms", OPTION_U32, &engine->max_hold_ms, 0, UINT32_MAX, NULL},
+        {"retry_overdue", OPTION_CHOICE, &retry_overdue, 0, 0, "false|true"},
     };
 
     if (options_get(options, "transactional_id") != NULL || options_get(options, "callbacks") != NULL) {
@@ -427,6 +429,7 @@ static int configure(struct cairn_worker *w, const struct cairn_options *options
     w->order = ORDER_KEY;
     int rv = options_apply_known(options, fields, sizeof fields / sizeof fields[0], &producer.options, error);
     if (rv == 0) {
+        engine->retries_overdue = retry_overdue != 0;
         w->thread_count = MIN(w->thread_count, engine->concurrency);
         driver_run(&w->queue->client->driver, open_producer, &producer);
         rv = producer.rv;

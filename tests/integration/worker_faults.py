@@ -70,7 +70,7 @@ class Service(contextlib.ExitStack):
 
 def lacks_the_right_to_write(cluster, service):
     service.send(30)
-    service.start("max_hold_ms", "3000")
+    service.start("max_hold_ms", "3000", "retry_overdue", "true")
     service.await_report("run: ", "no job begins", "send to receipts", "not authorized")
     missing = [line.split("  #")[0] for line in cluster.cairn("acl missing").splitlines()]
     check(missing == ["cairn acl allow shop --write topic:receipts"], f"acl missing prints {missing}")

@@ -73,10 +73,12 @@ struct cairn_worker;
  *                            signals. With 0, only cairn_worker_dispatch and cairn_worker_run call it.
  *     order         key      key, partition or none: the order that the program relies on. The group's share.order
  *                            provides it, across all workers and retries.
- *     max_hold_ms   300000   The lock of a job is renewed for this long. After that, its attempt fails, and the
- *                            handler is called for the next one. The overdue job counts against the concurrency
- *                            until it is ended. While such jobs use more than half of it, their further attempts
- *                            fail without a call.
+ *     max_hold_ms   300000   The lock of a job is renewed for this long. After that, the job is overdue: its attempt
+ *                            fails, and another worker may get the record. Until the job is ended, it counts against
+ *                            the concurrency, and the attempts that come to this worker fail without a call.
+ *     retry_overdue false    true: call @handle for these attempts, unless overdue jobs use more than half of the
+ *                            concurrency. The first call that accepts the record lets its key go on, so the other
+ *                            calls may still run beside the key's next records.
  * The options of a producer, except transactional_id and callbacks, apply to cairn_job_send. By default, results have
  * no delivery_timeout_ms.
  *

@@ -133,6 +133,7 @@ struct engine_queue {
     uint32_t max_jobs;
     uint32_t max_hold_ms;
     uint32_t concurrency; /* of a worker; 0: the program takes as many jobs as it likes */
+    bool retries_overdue; /* the handler is called for a record's next attempt although its overdue job still runs */
     _Atomic bool stopping; /* no job begins any more. Set it without the lock, and give the engine a turn */
     /* the background thread's */
     char member[32];

@@ -318,9 +318,11 @@ static bool is_new_attempt(struct job *job)
         return false;
     }
     check_overdue(job);
+    if (!job->is_overdue || !job->queue->retries_overdue) {
+        return false;
+    }
     /* A call that hangs keeps its slot. Records that hang at every attempt must leave some for the others. */
-    return job->is_overdue && queue_overdue_jobs(job->queue) <= job->queue->concurrency / 2 &&
-           !MUTANT(HUNG_JOB_NOT_RETRIED);
+    return queue_overdue_jobs(job->queue) <= job->queue->concurrency / 2 && !MUTANT(HUNG_JOB_NOT_RETRIED);
 }
 
 /* If the record comes again while the program works on it or has finished it, the existing job gets the new lock. */
@@ -337,6 +339,10 @@ void queue_job_receive(struct queue_node *node, const struct meta_topic *topic,
     if (job != NULL && is_new_attempt(job)) {
         replace(job);
         job = NULL;
+    }
+    if (job != NULL && job->is_overdue && job->state == JOB_RUNNING) {
+        queue_report(job, ERR_TIMEOUT, "the handler has not ended attempt %u, so it is not called for attempt %u of %u",
+                     job->shown.attempt, result->attempts[n], q->attempts);
     }
     if (job != NULL) {
         queue_job_move(job, node);

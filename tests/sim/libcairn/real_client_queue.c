@@ -98,6 +98,7 @@ static void open_queue(struct real_queue *m)
     m->queue.max_jobs = (uint32_t)real_draw(m->driver.env, 1, 8);
     m->queue.max_hold_ms = real_draw(m->driver.env, 0, 3) == 0 ? 100 : m->queue.max_hold_ms;
     m->queue.concurrency = (uint32_t)real_draw(m->driver.env, 0, 1) * TAKEN_MAX; /* as a queue, or as a worker */
+    m->queue.retries_overdue = true;
     engine_queue_start(&m->driver.engine, &m->queue);
     m->releases = 0;
     real_results_open(&m->results, &m->driver, &m->queue);

@@ -714,10 +714,20 @@ static void start_with_short_hold(void)
     worker_set_max_hold(&workers[0], 3000);
 }
 
+static void a_slow_job_is_reported_and_runs_only_once(void **state)
+{
+    ledger.payments[0][0].duration_ms = 8000;
+    start_with_short_hold();
+    finish_partition();
+    assert_int_equal(ledger.payments[0][0].calls, 1);
+    assert_reported(ERR_TIMEOUT, "offset 0: the handler has not ended attempt 1, so it is not called for attempt ");
+}
+
 static void a_job_that_hangs_is_reported_and_called_again(void **state)
 {
     ledger.payments[0][0].hangs = 2;
     start_with_short_hold();
+    worker_retry_overdue(&workers[0]);
     finish_partition();
     assert_int_equal(ledger.payments[0][0].calls, 3);
     assert_int_equal(ledger.reports, 2);
@@ -730,6 +740,7 @@ static void a_record_that_always_hangs_leaves_slots_for_others(void **state)
     set_config("group.g.share.delivery.count.limit", "10");
     ledger.payments[0][0].hangs = UINT32_MAX;
     start_with_short_hold();
+    worker_retry_overdue(&workers[0]);
     run_until_set(&ledger.payments[0][0].running);
     assert_true(door_until(&d, is_done, NULL, LIMIT_MS));
     assert_int_equal(ledger.payments[0][0].calls, CONCURRENCY / 2 + 1);
@@ -739,6 +750,7 @@ static void the_late_acceptance_of_a_slow_job_ends_its_retries(void **state)
 {
     ledger.payments[0][0].duration_ms = 6000;
     start_with_short_hold();
+    worker_retry_overdue(&workers[0]);
     finish_partition();
     assert_int_equal(ledger.payments[0][0].calls, 2);
 }
@@ -809,6 +821,7 @@ int main(int argc, char **argv)
         TEST(an_invalid_result_rejects_only_its_own_job),
         TEST(only_invalid_results_slow_the_worker_down),
         TEST(a_frozen_worker_begins_no_job_that_it_has_prefetched),
+        TEST(a_slow_job_is_reported_and_runs_only_once),
         TEST(a_job_that_hangs_is_reported_and_called_again),
         TEST(a_record_that_always_hangs_leaves_slots_for_others),
         TEST(the_late_acceptance_of_a_slow_job_ends_its_retries),
