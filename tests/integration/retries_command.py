@@ -89,6 +89,8 @@ def offline_retry_topic(cluster, cairn):
     cairn.run("group retries empty on", says="partition 1, which is offline")
     cairn.run("group retries empty", says="Retries are on")
     cairn.run("group retries foreign on", 1, says="nothing was changed")
+    refused = cairn.attempt("group retries foreign on --json")
+    check(refused.stderr.index("exists already") < refused.stderr.index("nothing was changed"), refused.stderr)
     cairn.run("group retries foreign on --deliver-existing", says="Retries are on")
 
 

@@ -94,7 +94,7 @@ static int make_topic(struct cli *cli, const char *begin, const char *end, uint3
                                         : rv;
 }
 
-static int check_existing_topics(struct cli *cli, const char *group, const struct retries_args *a, json_t *warnings)
+static int check_existing_topics(struct cli *cli, const char *group, const struct retries_args *a)
 {
     static const char *const suffixes[] = {".failed", ".retry"};
     bool needs_consent = false;
@@ -105,14 +105,13 @@ static int check_existing_topics(struct cli *cli, const char *group, const struc
         if (rv != EXIT_OK) {
             return rv;
         }
-        if (found.text[0] != '\0' && (!cli->json || (found.needs_consent && !a->deliver_existing))) {
+        if (found.text[0] != '\0') {
             cli_warn(found.text);
-        } else if (found.text[0] != '\0') {
-            json_array_append_new(warnings, json_string(found.text));
         }
         needs_consent |= found.needs_consent;
     }
     if (needs_consent && !a->deliver_existing) {
+        warnings_flush();
         fprintf(stderr, "cairn: nothing was changed. To deliver these records, add --deliver-existing. If they are "
                         "obsolete, use \"cairn topic delete-records\" first. If the topic has another purpose, the "
                         "group needs another name\n");
@@ -199,7 +198,7 @@ static bool chooses_start(const struct retries_args *a)
 }
 
 /* All that must be done before the configs are set, because a worker may be waiting for those. */
-static int prepare(struct cli *cli, const char *group, struct retries_args *a, json_t *warnings)
+static int prepare(struct cli *cli, const char *group, struct retries_args *a)
 {
     struct cairn_error error;
 
@@ -213,12 +212,12 @@ static int prepare(struct cli *cli, const char *group, struct retries_args *a, j
         return EXIT_FAILED;
     }
     if (is_consumer_group) {
-        json_array_append_new(warnings, json_string("--from has no effect on a consumer group, which follows its "
-                                                    "offsets and the auto.offset.reset of its members"));
+        cli_warn("--from has no effect on a consumer group, which follows its offsets and the auto.offset.reset of its "
+                 "members");
     }
     int rv = share_start_plan(cli, &a->start);
     if (rv == EXIT_OK) {
-        rv = check_existing_topics(cli, group, a, warnings);
+        rv = check_existing_topics(cli, group, a);
     }
     if (rv != EXIT_OK) {
         return rv;
@@ -232,12 +231,12 @@ static int prepare(struct cli *cli, const char *group, struct retries_args *a, j
 
 /* Returns the rows of share_start_count_skipped(), or NULL. */
 static json_t *warn_of_start(struct cli *cli, const char *group, const struct retries_args *a,
-                             const Cairn__Native__DescribeQueuesResponse *m, json_t *warnings)
+                             const Cairn__Native__DescribeQueuesResponse *m)
 {
     char text[SKIPPED_TEXT_SIZE];
 
     if (chooses_start(a)) {
-        share_start_check(&a->start, group, m, warnings);
+        share_start_check(&a->start, group, m);
         return NULL;
     }
     if (is_configured(cli, group, "share.auto.offset.reset", false)) {
@@ -248,27 +247,26 @@ static json_t *warn_of_start(struct cli *cli, const char *group, const struct re
         json_decref(skipped);
         return NULL;
     }
-    json_array_append_new(warnings, json_string(text));
+    cli_warn(text);
     return skipped;
 }
 
 static void report(struct cli *cli, const char *group, bool on, const struct retries_args *a,
-                   const Cairn__Native__DescribeQueuesResponse *m, json_t *warnings)
+                   const Cairn__Native__DescribeQueuesResponse *m)
 {
     enum group_type type = m->ordered && !has_share_queue(m) ? ask_type(cli, group) : GROUP_UNKNOWN;
-    json_t *skipped = on ? warn_of_start(cli, group, a, m, warnings) : NULL;
 
     if (cli->json) {
+        json_t *skipped = on ? warn_of_start(cli, group, a, m) : NULL;
         json_t *document = message_json(m);
         if (type == GROUP_CONSUMER) {
-            json_array_append_new(warnings, json_string(ORDER_HAS_NO_EFFECT));
+            cli_warn(ORDER_HAS_NO_EFFECT);
         }
         json_object_set_new(document, "skipped", skipped != NULL ? skipped : json_array());
-        json_object_set(document, "warnings", warnings);
+        json_object_set_new(document, "warnings", json_array());
         json_print(document);
         return;
     }
-    json_decref(skipped);
     retries_print(m, type);
     if (a->start.count > 0) {
         printf("Where the group has not started yet, it starts at the offsets of group %s, which cover %zu "
@@ -276,8 +274,8 @@ static void report(struct cli *cli, const char *group, bool on, const struct ret
                escaped(a->start.from_group), a->start.count, a->start.count == 1 ? "" : "s");
     }
     (void)fflush(stdout);
-    for (size_t i = 0; i < json_array_size(warnings); i++) {
-        cli_warn(json_string_value(json_array_get(warnings, i)));
+    if (on) {
+        json_decref(warn_of_start(cli, group, a, m));
     }
     if (on && cli->terminal_err && !is_configured(cli, group, "lag.objective.seconds", true)) {
         (void)fprintf(stderr,
@@ -288,12 +286,12 @@ static void report(struct cli *cli, const char *group, bool on, const struct ret
 }
 
 /* @wish NULL: only show. */
-static int change(struct cli *cli, const char *group, const char *wish, struct retries_args *a, json_t *warnings)
+static int change(struct cli *cli, const char *group, const char *wish, struct retries_args *a)
 {
     bool on = wish != NULL && strcmp(wish, "on") == 0;
     Cairn__Native__DescribeQueuesResponse *m = NULL;
     struct cairn_error error;
-    int status = on ? prepare(cli, group, a, warnings) : EXIT_OK;
+    int status = on ? prepare(cli, group, a) : EXIT_OK;
 
     if (status != EXIT_OK) {
         return status;
@@ -310,7 +308,7 @@ static int change(struct cli *cli, const char *group, const char *wish, struct r
         await_failed_queue(cli, group, &m);
     }
     if (rv == 0) {
-        report(cli, group, on, a, m, warnings);
+        report(cli, group, on, a, m);
     }
     cairn__native__describe_queues_response__free_unpacked(m, NULL);
     return rv == 0 ? EXIT_OK : cli_fail(&error);
@@ -349,9 +347,7 @@ static int run(struct cli *cli, const struct command *command, int argc, char **
     }
     rv = cli_open(cli);
     if (rv == EXIT_OK) {
-        json_t *warnings = json_array();
-        rv = change(cli, argv[at], wish, &a, warnings);
-        json_decref(warnings);
+        rv = change(cli, argv[at], wish, &a);
     }
     share_start_close(&a.start);
     return rv;

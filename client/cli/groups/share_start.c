@@ -176,7 +176,7 @@ void share_start_close(struct share_start *start)
 }
 
 void share_start_check(const struct share_start *start, const char *group,
-                       const Cairn__Native__DescribeQueuesResponse *m, json_t *warnings)
+                       const Cairn__Native__DescribeQueuesResponse *m)
 {
     size_t begun = 0;
     bool had_retries = false;
@@ -187,17 +187,17 @@ void share_start_check(const struct share_start *start, const char *group,
                  q->start_offset != find_offset(start->offsets, start->count, q->topic, q->partition);
     }
     if (begun > 0) {
-        json_array_append_new(warnings, json_sprintf("the group has already started in %zu partition%s, and continues "
-                                                     "there. To move it, use \"cairn group reset-offsets\"",
-                                                     begun, begun == 1 ? "" : "s"));
+        cli_warnf("the group has already started in %zu partition%s, and continues there. To move it, use "
+                  "\"cairn group reset-offsets\"",
+                  begun, begun == 1 ? "" : "s");
     }
     for (size_t i = 0; start->source != NULL && i < start->source->count; i++) {
         had_retries |= is_retry_topic(start->from_group, start->source->partitions[i].topic);
     }
     if (had_retries) {
-        json_array_append_new(warnings, json_sprintf("the waiting retries and dead letters of group \"%s\" stay with "
-                                                     "it. To count them, run \"cairn group describe %s\"",
-                                                     start->from_group, start->from_group));
+        cli_warnf("the waiting retries and dead letters of group \"%s\" stay with it. To count them, run "
+                  "\"cairn group describe %s\"",
+                  start->from_group, start->from_group);
     }
 }
 

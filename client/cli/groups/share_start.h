@@ -23,9 +23,9 @@ int share_start_plan(struct cli *cli, struct share_start *start);
 int share_start_apply(struct cli *cli, const char *group, const struct share_start *start);
 void share_start_close(struct share_start *start);
 
-/* The rest is for the report. @m describes the group afterwards, and @warnings is an array of texts. */
+/* The rest is for the report. @m describes the group afterwards. */
 void share_start_check(const struct share_start *start, const char *group,
-                       const Cairn__Native__DescribeQueuesResponse *m, json_t *warnings);
+                       const Cairn__Native__DescribeQueuesResponse *m);
 /* What a group that starts at the end would skip now: an array of {"topic": NAME, "records": N}, or NULL if there is
  * nothing to warn of. @text gets the warning. */
 #define SKIPPED_TEXT_SIZE 2048
