@@ -134,7 +134,8 @@ static int ask_rules(struct cairn_queue *q, struct cairn_error *error)
         if (rules->ordered) {
             q->order = rules->ordered_by_partition ? ORDER_PARTITION : ORDER_KEY;
         }
-        rv = rules->dead_topic[0] != '\0' ? add_topic(q, q->engine.group, ".retry", error) : 0;
+        q->engine.drops_rejected = rules->dead_topic[0] == '\0';
+        rv = q->engine.drops_rejected ? 0 : add_topic(q, q->engine.group, ".retry", error);
         cairn__native__describe_queues_response__free_unpacked(rules, NULL);
     }
     return rv;

@@ -28,6 +28,7 @@ def try_calls(nodes_dir, build_dir, warnings):
         cairn.run("consume work --group plain -n 1")
         for group in "loop", "results", "cron", "bulk", "early", "missing", "paused", "helper":
             prepare_group(cairn, group, "--attempts 2 --first-delay 10ms")
+        cairn.run("config alter group.dropping.share.auto.offset.reset=earliest")
         program = Path(build_dir, "tests/integration/examples/worker_calls")
         said = subprocess.check_output([program, cluster.bootstrap()], text=True, timeout=LIMIT_S)
         check(said == f"{warnings} workers warned of the version\n", said)

@@ -110,8 +110,8 @@ CAIRN_API int cairn_worker_dispatch(struct cairn_worker *worker);
  *
  * If the topic refuses all records (a missing right, for example) or has not taken the result within 5 s, the worker
  * keeps trying, and begins no job until the result is written. If only this result is refused, now or later (its size,
- * for example), the acceptance becomes a rejection with the error as its reason. After 100 such jobs in a row, only one
- * job begins each second, until one succeeds.
+ * for example), the acceptance becomes a rejection with the error as its reason, or a release if the group has no
+ * dead-letter topic. After 100 such jobs in a row, only one job begins each second, until one succeeds.
  *
  * After an error, the result is not sent. CAIRN_ERR_INVALID (also if the job is from cairn_queue_take) and
  * CAIRN_ERR_TOO_BIG concern only this result. With CAIRN_ERR_BUFFER_FULL, CAIRN_ERR_NOMEM and CAIRN_ERR_UNKNOWN_TOPIC,

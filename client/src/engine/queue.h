@@ -55,6 +55,7 @@ struct job {
     int reported_error;         /* the last cause for which the program heard that they wait */
     uint32_t instead_of_accept; /* after a result was lost; otherwise JOB_OPEN */
     uint32_t outcome; /* the type of its last acknowledgement; JOB_OPEN until the program ends it */
+    bool has_invalid_result;
     bool lock_lost;
     bool is_overdue;      /* a worker's program has had it for longer than max_hold_ms */
     bool end_is_repeated; /* an earlier acknowledgement of its end may have counted */
@@ -104,7 +105,7 @@ struct queue_results {
     size_t failing;
     uint64_t latency_ns;      /* until a result is durable, as a moving average; 0: none was written yet */
     struct cairn_error cause; /* of the latest one that is failing */
-    uint64_t invalid_jobs;    /* rejected in a row because of an invalid result */
+    uint64_t invalid_jobs;    /* in a row that had an invalid result */
 };
 
 /* About single jobs of a worker: queue_status.c. */
@@ -134,6 +135,7 @@ struct engine_queue {
     uint32_t max_hold_ms;
     uint32_t concurrency; /* of a worker; 0: the program takes as many jobs as it likes */
     bool retries_overdue; /* the handler is called for a record's next attempt although its overdue job still runs */
+    bool drops_rejected;  /* the group has no dead-letter topic */
     _Atomic bool stopping; /* no job begins any more. Set it without the lock, and give the engine a turn */
     /* the background thread's */
     char member[32];

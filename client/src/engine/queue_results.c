@@ -20,9 +20,8 @@
 #define RESULT_PROMPT_MAX_MS 100 /* however slow the cluster usually is */
 #define RESULT_JITTER_MS 10
 #define RESULT_RETRY_NS NS_PER_S
-#define INVALID_JOBS_MAX                                                                                               \
-    100 /* in a row. Then the topic may refuse every result, and only one job begins each second                       \
-         */
+/* After so many in a row, the topic may refuse every result, and only one job begins each second. */
+#define INVALID_JOBS_MAX 100
 
 struct job_result {
     struct job *job;
@@ -129,13 +128,15 @@ static void stop_worker(struct job_result *result, int error, const char *text)
 
 void engine_queue_result_lost(struct job *job, int error, const char *text)
 {
-    bool is_final = concerns_one_record(error);
+    /* Another attempt would repeat the work, only to send the same result. But without a dead-letter topic, a rejection
+     * would drop the record at once, and raise no alert. */
+    bool is_final = concerns_one_record(error) && !job->queue->drops_rejected;
 
     job->queue->totals.failed_results++;
+    job->has_invalid_result = job->has_invalid_result || concerns_one_record(error);
     if (job->instead_of_accept == JOB_REJECT || (job->instead_of_accept == JOB_RELEASE && !is_final)) {
         return;
     }
-    /* Another attempt would repeat the work, only to send the same result. */
     job->instead_of_accept = is_final && !MUTANT(INVALID_RESULT_RETRIED) ? JOB_REJECT : JOB_RELEASE;
     if (job->ack.reason == NULL) {
         job->ack.reason = strndup(text, JOB_REASON_MAX);
@@ -334,7 +335,7 @@ void queue_results_count_acceptance(const struct job *job)
 {
     struct queue_results *results = &job->queue->results;
 
-    if (job->instead_of_accept == JOB_REJECT) {
+    if (job->has_invalid_result) {
         results->invalid_jobs++;
     } else if (job->instead_of_accept == JOB_OPEN) {
         results->invalid_jobs = 0;

@@ -15,6 +15,7 @@
 #include <sys/wait.h>
 
 #define JOBS 40
+#define DEFAULT_ATTEMPTS 5
 #define WAIT_MS 100000
 #define OPTIONS(...) ((const char *[]){__VA_ARGS__, NULL})
 
@@ -148,6 +149,24 @@ static void await_stat(enum cairn_worker_stat stat, int64_t value)
         (void)poll(NULL, 0, 10);
     }
     expect((int)cairn_worker_stat(worker, stat), (int)value);
+}
+
+static void send_invalid_result(void *arg, struct cairn_job *job)
+{
+    (void)arg;
+    if (job->record.offset == 0) {
+        expect(cairn_job_send(job, &(struct cairn_message){.topic = "receipts", .partition = -7}), CAIRN_ERR_INVALID);
+    }
+    cairn_job_accept(job);
+}
+
+static void without_dead_letters_an_invalid_result_keeps_its_attempts(void)
+{
+    expect(open_worker("dropping", send_invalid_result, OPTIONS("order", "none")), 0);
+    await_stat(CAIRN_WORKER_ACCEPTED_TOTAL, JOBS - 1);
+    expect((int)cairn_worker_stat(worker, CAIRN_WORKER_REJECTED_TOTAL), 0);
+    await_stat(CAIRN_WORKER_RELEASED_TOTAL, DEFAULT_ATTEMPTS);
+    expect(cairn_worker_close(worker, WAIT_MS), 0);
 }
 
 /* Record 0 names a topic that will never exist. */
@@ -328,6 +347,7 @@ int main(int argc, char **argv)
     a_queue_begins_with_all_jobs_that_it_may_hold();
     if (version_warnings == 0) {
         prefetched_jobs_of_a_queue_keep_their_attempts();
+        without_dead_letters_an_invalid_result_keeps_its_attempts();
         a_missing_topic_for_results_stops_the_worker();
         a_paused_worker_returns_jobs_and_counts_them();
         a_program_that_a_handler_starts_can_be_terminated();
