@@ -103,6 +103,7 @@ scenarios(sanitized kill_leader_two_shards bad_input schema_limits config_errors
           roles)
 scenarios(sanitized worker_calls worker_documented worker_ledger)
 scenarios(sanitized worker_refusals)
+scenarios("" worker_crashes)
 scenarios(full worker_outages)
 cairn_label(threads integration_io_threads_delegated_two_shards integration_worker_calls)
 scenarios("" monitoring group_status hot_key cross_rack_bytes follower_fails failure_detection mirror_readiness

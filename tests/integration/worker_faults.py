@@ -2,6 +2,7 @@
 
 import collections
 import contextlib
+import json
 import os
 import signal
 import subprocess
@@ -15,7 +16,10 @@ LIMIT_S = 200
 CONCURRENCY = 8
 AT_RISK = 4 * CONCURRENCY  # the running jobs of 50 ms, and those that begin until a result is 100 ms late
 CUSTOMERS = 50
-GROUP = ("config alter group.paying.share.auto.offset.reset=earliest", "group retries paying on --order key")
+GROUP = "group retries paying on --order key --from earliest"
+CRASHED = 70  # the service's exit status
+CRASHES = 7  # until a record is a dead letter
+DEAD_MEMBERS = 16  # so many that the group would divide its partitions
 
 
 class Service(contextlib.ExitStack):
@@ -103,7 +107,7 @@ def worker_refusals(env):
             "user create shop",
             "topic create payments --partitions 1",
             "topic create receipts --partitions 1 --once-by header:id --window 1d --config max.message.bytes=2000",
-            *GROUP,
+            GROUP,
             "config alter group.paying.share.record.lock.duration.ms=3000",
             "acl allow shop --read payments --read paying.retry --read group:paying",
             "config set authentication=required authorization=enforce --force",
@@ -170,8 +174,7 @@ def worker_outages(env):
         cairn = Cairn(cluster)
         cluster.create_topic("payments", 1)
         cluster.create_topic("receipts", 1, replication=1)
-        for line in GROUP:
-            cairn.run(line)
+        cairn.run(GROUP)
         with Service(env, cluster, cairn.run) as service:
             copy = service.start()
             repeats = results_have_no_leader(cluster, service)
@@ -182,4 +185,57 @@ def worker_outages(env):
             check(stopped <= 2 * CONCURRENCY, f"the stopped process has repeated {stopped} charges")
 
 
-TESTS = {"worker_refusals": worker_refusals, "worker_outages": worker_outages}
+def leave_dead_members(cairn, service):
+    copies = [service.start() for _ in range(DEAD_MEMBERS)]
+    wait_until("all have joined", lambda: count_members(cairn) == DEAD_MEMBERS, LIMIT_S, 0.2)
+    for copy in copies:
+        copy.kill()
+        copy.wait()
+
+
+def count_members(cairn):
+    done = cairn.attempt("group describe paying --json")
+    return len(json.loads(done.stdout or "{}").get("members", []))
+
+
+def restart_until_dead_letter(cairn, service):
+    """Returns when each copy that crashed was started, and when it was found dead."""
+    lives = []
+
+    def has_dead_letter():
+        return "crashed" in cairn.run("dead list paying")
+
+    while not has_dead_letter():
+        check(len(lives) <= CRASHES, f"there is no dead letter after {len(lives)} crashes")
+        started = time.monotonic()
+        copy = service.start()
+        wait_until("a crash or a dead letter", lambda c=copy: c.poll() is not None or has_dead_letter(), LIMIT_S, 0.3)
+        if copy.poll() is not None:
+            check(copy.returncode == CRASHED, f"the service has ended with {copy.returncode}")
+            lives.append((started, time.monotonic()))
+    return lives
+
+
+def worker_crashes(env):
+    with Cluster.started(env.build_dir, nodes=1) as cluster:
+        cairn = Cairn(cluster)
+        cluster.create_topic("payments", 6, replication=1)
+        cluster.create_topic("receipts", 1, replication=1)
+        cairn.run(GROUP + " --first-delay 100ms")
+        cairn.run("config alter group.paying.share.session.timeout.ms=1800000")  # the dead members outlast the test
+        with Service(env, cluster, cairn.run) as service:
+            leave_dead_members(cairn, service)
+            cairn.run("produce payments --key-delimiter :", stdin="0:crash")  # the customer's payments wait for it
+            service.send(4 * CUSTOMERS)
+            lives = restart_until_dead_letter(cairn, service)
+            check(service.charges().count("crash") == len(lives) == CRASHES, f"it has crashed {len(lives)} times")
+            for (started, _), (_, ended) in zip(lives, lives[4:], strict=False):
+                check(ended - started > 10, f"five crashes took only {ended - started:.1f} s")
+            service.start()
+            repeats = service.repeats()
+            check(repeats <= CRASHES * AT_RISK, f"{repeats} charges were repeated")
+            check(len(cairn.json("dead list paying")["letters"]) == 1, "other payments have become dead letters")
+            check(count_members(cairn) > DEAD_MEMBERS, "the dead members have left, so the test shows less")
+
+
+TESTS = {"worker_refusals": worker_refusals, "worker_crashes": worker_crashes, "worker_outages": worker_outages}

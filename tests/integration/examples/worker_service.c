@@ -1,6 +1,6 @@
 /* A payment service as the manual describes it, for worker_faults.py. Each charge is a line on standard output, and
- * each error of the worker one on standard error. The payments "large", "hang" and "forget" misbehave, and all
- * calls wait while the file "hold" exists.
+ * each error of the worker one on standard error. The payments "large", "hang", "forget" and "crash" misbehave, and
+ * all calls wait while the file "hold" exists.
  *     worker_service HOST:PORT USER PASSWORD [OPTION VALUE]... */
 #include <cairn/cairn.h>
 #include <poll.h>
@@ -11,6 +11,7 @@
 #include <unistd.h>
 
 #define GATEWAY_MS 50
+#define CRASHED 70 /* an exit status, because abort() would leave core files */
 
 static struct cairn_worker *worker;
 
@@ -41,6 +42,9 @@ static void charge(void *arg, struct cairn_job *job)
         while (access("hold", F_OK) == 0) {
             (void)poll(NULL, 0, 10);
         }
+    }
+    if (is(payment, "crash")) {
+        _Exit(CRASHED);
     }
     if (is(payment, "forget") && job->attempt == 1) {
         return;
