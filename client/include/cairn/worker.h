@@ -113,6 +113,10 @@ CAIRN_API int cairn_worker_dispatch(struct cairn_worker *worker);
  * for example), the acceptance becomes a rejection with the error as its reason, or a release if the group has no
  * dead-letter topic. After 100 such jobs in a row, only one job begins each second, until one succeeds.
  *
+ * When an outage begins, the running jobs and those that begin within 100 ms wait for their results. With fast
+ * handlers, these are many more than the concurrency. They are repeated only if the worker ends first, or if another
+ * worker gets them after max_hold_ms.
+ *
  * After an error, the result is not sent. CAIRN_ERR_INVALID (also if the job is from cairn_queue_take) and
  * CAIRN_ERR_TOO_BIG concern only this result. With CAIRN_ERR_BUFFER_FULL, CAIRN_ERR_NOMEM and CAIRN_ERR_UNKNOWN_TOPIC,
  * the acceptance becomes a release. The worker then waits for a missing topic, unless you reject the job. */
