@@ -160,14 +160,14 @@ static bool step_racks(struct plan *plan, struct plan_partition *p)
     }
     while (crowded != 0) {
         uint32_t from = worst_node(plan, p, p->nodes, crowded);
-        set128 targets = plan_better_racks(plan, p, from) & plan_targets(plan, p, from);
-        while (targets != 0) {
-            struct plan_step step = {p, from, best_node(plan, p, p->nodes & ~set128_of(from), targets), NULL};
-            if (plan_allows(plan, &step)) {
-                plan_take(plan, &step);
-                return true;
-            }
-            targets &= ~set128_of(step.to);
+        set128 allowed = 0;
+        set128_for_each (to, plan_better_racks(plan, p, from) & plan_targets(plan, p, from)) {
+            allowed |= (set128)plan_allows(plan, &(struct plan_step){p, from, to, NULL}) << to;
+        }
+        if (allowed != 0) {
+            uint32_t to = best_node(plan, p, p->nodes & ~set128_of(from), allowed);
+            plan_take(plan, &(struct plan_step){p, from, to, NULL});
+            return true;
         }
         crowded &= ~set128_of(from);
     }
