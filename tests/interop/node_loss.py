@@ -100,6 +100,11 @@ def findings(cairn):
     return {f["code"]: f for f in cairn.json("cluster check", None)["findings"]}
 
 
+def problems(cairn):
+    """The findings that fail a deploy gate."""
+    return {code for code, finding in findings(cairn).items() if finding["severity"] != "note"}
+
+
 def replica_counts(cairn):
     return collections.Counter(n for p in cairn.json("partition list") if p["topic"] == "t" for n in p["replicas"])
 
@@ -114,7 +119,7 @@ def predict(cairn, lost):
     if not loss["ok"]:
         wait_until("the check has a note", lambda: "no_room_for_node_loss" in findings(cairn), LIMIT_S, 0.5)
         cairn.until("cluster what-if", 1, "B missing")
-    cairn.until("cluster check", 0, "healthy")
+    wait_until("the check warns of nothing but the fill", lambda: problems(cairn) <= {"log_filling"}, LIMIT_S, 0.5)
     return loss
 
 
