@@ -68,6 +68,10 @@ void conn_reconnect_tick(struct timer *timer)
         if (conn->delegate != NULL) {
             continue;
         }
+        if (c->on_thread && must_stay(conn) && atomic_exchange(&conn->ctx->producer->must_reconnect, false)) {
+            conn->moving = true; /* the hub waits for its end, and learns only on its return that it must stay */
+            conn_wake(conn);
+        }
         if (conn->close_at_ms == 0 && budget > 0 && is_due(conn)) {
             budget--;
             conn->close_at_ms = now_ms + LINGER_MS;

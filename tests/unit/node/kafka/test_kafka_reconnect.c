@@ -9,6 +9,7 @@
 #include "node/cluster/condition.h"
 #include "node/cluster/outages.h"
 #include "node/conn/conn_internal.h"
+#include "node/service/hold/held_partitions.h"
 #include "proto/kafka/messages/api_versions.h"
 #include "proto/kafka/messages/metadata.h"
 #include "proto/native/merge.h"
@@ -347,6 +348,32 @@ static void only_producers_that_lose_nothing_are_disconnected(void **state)
     }
 }
 
+/* Only its I/O thread has seen a request with acks 0, so the hub expects the connection to be closed. */
+static void a_producer_that_must_stay_on_a_thread_does_not_stop_the_hold(void **state)
+{
+    struct kafka_produce_request_partition p = {0};
+    struct kafka_produce_request_topic t = {.name = kafka_string("t"), .partition_data = &p, .partition_data_count = 1};
+    uint8_t batch[256];
+
+    open_cluster(false);
+    kafka_socket_open(k, &d, survivor);
+    strcpy(k->client_id, "sarama");
+    assert_true(kafka_socket_delegate(k));
+    for (int i = 0; i < 100; i++) {
+        p.records = (struct kafka_bytes){batch, (int32_t)door_batch(batch, sizeof batch, -1, 0, 0, 10, 1)};
+        kafka_socket_send(k, KAFKA_API_PRODUCE, 9, &(struct kafka_produce_request){kafka_string(NULL), 0, 1000, &t, 1});
+        door_run(&d, 100);
+        if (i == 0) {
+            message_free(add_held_partitions());
+        }
+    }
+    const struct service *s = node_service(d.nodes[survivor - 1].node);
+    Cairn__Native__HoldStatus *status = service_describe_hold(s, NULL, metadata_fsm_topic(service_metadata(s), &topic));
+    assert_int_equal(status->stage, CAIRN__NATIVE__HOLD_STAGE__HOLD_PRODUCERS);
+    message_free(status);
+    assert_false(k->conn->ended);
+}
+
 /* It ignores the first disconnect if its metadata is less than 5 s old. */
 static void franz_go_is_disconnected_twice(void **state)
 {
@@ -376,6 +403,7 @@ int main(void)
         TEST(a_stop_or_a_crash_closes_nothing),
         TEST(a_flapping_node_closes_connections_less_and_less_often),
         TEST(only_producers_that_lose_nothing_are_disconnected),
+        TEST(a_producer_that_must_stay_on_a_thread_does_not_stop_the_hold),
         TEST(franz_go_is_disconnected_twice),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
