@@ -59,6 +59,13 @@ static bool strands_clients(const struct cluster *c, const struct cluster_peer *
     return deposed_ago_ms < silent_ms && !quality.is_stopped && !cluster_node_heard_by_others(c, p->node);
 }
 
+uint64_t cluster_outage_since_ms(const struct cluster *c, uint32_t node)
+{
+    const struct cluster_peer *p = cluster_peers_find(c, node);
+
+    return p != NULL && strands_clients(c, p, env_now_ms(c->env) - p->outage.deposed_ms) ? p->outage.deposed_ms : 0;
+}
+
 static bool is_due(const struct cluster *c, const struct cluster_peer *p, uint64_t now_ms)
 {
     const struct peer_outage *o = &p->outage;

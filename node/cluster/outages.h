@@ -18,6 +18,9 @@ struct cluster;
  * has crashed does not count, because its connections have ended. */
 uint32_t cluster_take_outage(struct cluster *c);
 
+/* When @node lost its last leadership, if it is in such an outage now; otherwise 0. */
+uint64_t cluster_outage_since_ms(const struct cluster *c, uint32_t node);
+
 /* Whether @node has an unreachable listener, and has lost its last leadership within the past 30 s. */
 bool cluster_node_just_resigned(const struct cluster *c, uint32_t node);
 

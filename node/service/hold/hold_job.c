@@ -5,6 +5,7 @@
 #include <string.h>
 #include <sys/param.h>
 
+#include "node/cluster/outages.h"
 #include "node/service/consumer/service_group.h"
 #include "node/service/hold/hold_internal.h"
 #include "node/service/task/job.h"
@@ -15,6 +16,7 @@
 
 #define PAUSE_MS 500
 #define RETRIES_MS 10000 /* after a change of leader, producers may still be sending old batches again */
+#define OUTAGE_MS 70000  /* the same if the leader went silent, because librdkafka waits 60 s for a response */
 #define RELEASE_TIMEOUT_MS 5000
 
 struct hold_job {
@@ -22,6 +24,7 @@ struct hold_job {
     uint64_t counted_ms; /* the durations in @progress go up to this time */
     uint64_t terms;      /* the sum of the old partitions' terms, ... */
     uint64_t stable_ms;  /* ... and since when they have had these leaders */
+    uint64_t outage_ms;  /* when one of their nodes last went silent; 0: none has */
 };
 
 struct hold_job_round {
@@ -258,13 +261,22 @@ static bool has_stable_leaders(struct task *t)
     uint64_t terms = 0;
 
     for (uint32_t i = 0; i < topic->hold->first; i++) {
+        const struct metadata_partition *p = &topic->partitions[i];
         uint64_t term = 0;
-        all_led &= service_leader_of(t->service, topic->partitions[i].group, &term) != 0;
+
+        all_led &= service_leader_of(t->service, p->group, &term) != 0;
         terms += term;
+        for (uint32_t k = 0; k < p->n_replicas; k++) {
+            uint64_t since_ms = cluster_outage_since_ms(service_cluster(t->service), p->replicas[k].node);
+            job->outage_ms = MAX(job->outage_ms, since_ms);
+        }
     }
     if (!all_led || terms != job->terms) {
         job->terms = terms;
         job->stable_ms = now_ms;
+    }
+    if (job->outage_ms != 0 && now_ms - job->outage_ms < OUTAGE_MS) {
+        return false;
     }
     return now_ms - job->stable_ms >= MIN(topic->hold->producer_wait_ms, RETRIES_MS);
 }

@@ -170,7 +170,8 @@ static void explain(const Cairn__Native__HoldStatus *status, char text[ERRMSG_SI
         (void)snprintf(text, ERRMSG_SIZE, "the producers to switch to the new partition count (%llu of %u s)",
                        (unsigned long long)status->waited_ms / 1000, status->producer_wait_ms / 1000);
     } else if (status->stage == CAIRN__NATIVE__HOLD_STAGE__HOLD_LEADERS) {
-        (void)snprintf(text, ERRMSG_SIZE, "all old partitions to have a stable leader");
+        (void)snprintf(text, ERRMSG_SIZE,
+                       "all old partitions to have a stable leader (for 70 s if one has gone silent)");
     } else if (group == NULL) {
         (void)snprintf(text, ERRMSG_SIZE, "the metadata group to commit the release");
     } else if (group->lag < 0) {

@@ -13,6 +13,7 @@
 #include "node/service/hold/held_partitions.h"
 #include "node/shard/partition/partition_internal.h"
 #include "proto/native/merge.h"
+#include "tests/sim/world/kill.h"
 #include "tests/unit/node/fixture/access_calls.h"
 #include "tests/unit/node/fixture/queue_calls.h"
 
@@ -356,9 +357,27 @@ static void the_ends_are_not_noted_directly_after_an_election(void **state)
     begin_hold();
     commit("g", 0, 10);
     door_run(&d, WAIT_MS - 1000);
-    door_kill(&d, leader);
+    sim_node_kill_without_resets(d.nodes[leader - 1].machine);
     door_run(&d, WAIT_MS - 1000);
     write_records(&topic, 0, 1);
+    assert_true(is_held_later());
+    expect_described(live_node(), "to finish 1 record in");
+}
+
+/* Nothing ends its connections, even if it starts again. So librdkafka repeats its last batches only after a minute. */
+static void the_ends_wait_for_the_producers_of_a_leader_without_power(void **state)
+{
+    unsigned leader = door_leader(&d, &topic, 0);
+
+    begin_hold();
+    commit("g", 0, 10);
+    sim_node_kill(d.nodes[leader - 1].machine, SIM_END_POWER);
+    door_run(&d, 30000);
+    door_start(&d, leader);
+    door_run(&d, 31000);
+    assert_true(is_held());
+    write_records(&topic, 0, 1);
+    door_run(&d, 10000);
     assert_true(is_held_later());
     expect_described(live_node(), "to finish 1 record in");
 }
@@ -405,6 +424,7 @@ int main(void)
         TEST(retention_is_announced_before_it_deletes_held_records),
         TEST(the_hold_goes_on_through_the_loss_of_each_node),
         TEST(the_ends_are_not_noted_directly_after_an_election),
+        TEST(the_ends_wait_for_the_producers_of_a_leader_without_power),
         TEST(a_replica_without_settings_serves_only_if_it_is_not_held),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
