@@ -221,8 +221,8 @@ def commands(cluster, _folder):
 # ---- the libraries: each returns the producer's command and environment ----
 
 
-def librdkafka(cluster, _folder):
-    command = [sys.executable, PROGRAMS / "producer.py", "librdkafka", cluster.kafka_bootstrap()]
+def librdkafka(kind, cluster, _folder):
+    command = [sys.executable, PROGRAMS / "producer.py", kind, cluster.kafka_bootstrap()]
     return command, clients.Confluent2().environment()
 
 
@@ -267,7 +267,7 @@ def in_go(library, cluster, folder):
 
 
 LIBRARIES = {
-    "librdkafka": librdkafka,
+    **{kind: functools.partial(librdkafka, kind) for kind in ("librdkafka", "transactions")},
     "libcairn": libcairn,
     "kafka-python": kafka_python,
     "kafka-python-debian": debians_kafka_python,

@@ -1,6 +1,7 @@
 """producer.py LIBRARY BOOTSTRAP: writes each line of its input to "orders". The key is the first word."""
 
 import importlib
+import os
 import sys
 
 
@@ -10,6 +11,20 @@ def with_librdkafka(bootstrap):
     for line in sys.stdin.buffer:
         producer.produce("orders", line.strip(), line.split()[0])
     producer.flush()
+
+
+def with_transactions(bootstrap):
+    """librdkafka, with 25 records in each transaction."""
+    library = importlib.import_module("confluent_kafka")
+    producer = library.Producer({"bootstrap.servers": bootstrap, "transactional.id": str(os.getpid()), "log_level": 0})
+    producer.init_transactions()
+    producer.begin_transaction()
+    for count, line in enumerate(sys.stdin.buffer, 1):
+        producer.produce("orders", line.strip(), line.split()[0])
+        if count % 25 == 0:
+            producer.commit_transaction()
+            producer.begin_transaction()
+    producer.commit_transaction()
 
 
 def with_kafka_python(bootstrap):
@@ -23,4 +38,5 @@ def with_kafka_python(bootstrap):
     producer.flush()
 
 
-{"librdkafka": with_librdkafka, "kafka-python": with_kafka_python}[sys.argv[1]](sys.argv[2])
+PRODUCERS = {"librdkafka": with_librdkafka, "transactions": with_transactions, "kafka-python": with_kafka_python}
+PRODUCERS[sys.argv[1]](sys.argv[2])
