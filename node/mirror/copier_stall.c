@@ -146,7 +146,8 @@ static const char *obstacle_of(const struct copy_partition *p, uint64_t now_ms)
         return "this node is short of memory for buffers";
     }
     if (p->solo.on && p->solo.due_ms > p->served_ms && (f == NULL || f->throttled_ms < f->sent_ms)) {
-        return "the source sends none of the records that it has; its tiered storage may be slow or down";
+        return "the source sends none of the records that it has; its tiered storage may be slow or down, or it may "
+               "hold a new partition (--keep-order)";
     }
     if (f != NULL && is_recent(f->records_ms, now_ms)) {
         return NULL;

@@ -135,7 +135,8 @@ static void warn_of_clients(const Preview *preview, uint32_t wait_ms)
     }
     if (any_stays) {
         cli_warn("a producer that is not disconnected switches only when it refreshes its metadata: kafkajs needs up "
-                 "to 5 minutes. Until then, order between producers is not kept, and after the wait neither is its "
+                 "to 5 minutes, and Sarama 10. Until then, order between producers is not kept, and after the wait "
+                 "neither is its "
                  "own. Restarting it makes it switch at once");
     }
     if (has_sarama(preview) && wait_ms <= SARAMA_REFRESH_MS) {
