@@ -14,10 +14,19 @@ def equal(have, want):
     check(have == want, f"{have!r} instead of {want!r}")
 
 
+def rules(cairn, group):
+    return cairn.run(f"group retries {group}").replace(group, "GROUP")
+
+
 def settings_outlast_off(cairn):
     cairn.run("group retries kept on --attempts 7 --first-delay 3s --longest-delay 9s")
-    cairn.run("group retries kept off")
+    for _ in range(2):
+        cairn.run("group retries kept off")
+        equal(rules(cairn, "kept"), rules(cairn, "untouched"))
     cairn.run("group retries kept on", says="7 attempts, with delays from 3 s to 9 s")
+    cairn.run("group retries kept off")
+    cairn.run("group retries kept on --attempts 4", says="4 attempts, with delays from 3 s to 9 s")
+    check(":saved" not in cairn.run("config describe"), "the saved settings are left behind")
 
 
 def fill(cairn, topic, *counts):

@@ -18,7 +18,10 @@
 #define NAME_SIZE 320
 
 enum { ATTEMPTS, FIRST_DELAY, LONGEST_DELAY, NUMBERS };
-#define CONFIGS (NUMBERS + 3)
+#define CONFIGS (2 * NUMBERS + 3)
+/* While retries are off, their numbers are configs of the group GROUP:saved. Nodes of all releases store these, and no
+ * group with retries can have that name. */
+#define SAVED ":saved"
 #define NOT_GIVEN UINT32_MAX
 
 struct retries_args {
@@ -51,27 +54,65 @@ static const struct arg args[] = {
     {0},
 };
 
+struct config_changes {
+    struct cairn_setting settings[CONFIGS];
+    char names[CONFIGS][NAME_SIZE];
+    size_t count;
+};
+
+/* @value NULL: the config stays as it is. */
+static void add_change(struct config_changes *c, const char *group, const char *suffix, const char *key,
+                       const char *value)
+{
+    if (value != NULL) {
+        (void)snprintf(c->names[c->count], NAME_SIZE, "group.%s%s.%s", group, suffix, key);
+        c->settings[c->count] = (struct cairn_setting){c->names[c->count], value};
+        c->count++;
+    }
+}
+
+/* NULL: it is not set, or @list is NULL. */
+static const char *value_of(const struct cairn_config_list *list, const char *group, const char *suffix, const char *key)
+{
+    char name[NAME_SIZE];
+
+    (void)snprintf(name, sizeof name, "group.%s%s.%s", group, suffix, key);
+    for (size_t i = 0; list != NULL && i < list->count; i++) {
+        if (list->configs[i].is_set && strcmp(list->configs[i].name, name) == 0) {
+            return list->configs[i].value;
+        }
+    }
+    return NULL;
+}
+
 static int set_configs(struct cli *cli, const char *group, bool on, const struct retries_args *a, unsigned flags,
                        struct cairn_error *error)
 {
-    static const char *const keys[] = {"share.delivery.count.limit", "retry.backoff.ms", "retry.backoff.max.ms",
-                                       "share.order", "share.auto.offset.reset", "retries.enable"};
-    const char *values[] = {NULL, NULL, NULL, a->order, a->start.from, on ? "true" : ""};
-    struct cairn_setting changes[CONFIGS];
-    char names[CONFIGS][NAME_SIZE];
+    static const char *const keys[] = {"share.delivery.count.limit", "retry.backoff.ms", "retry.backoff.max.ms"};
+    struct cairn_config_list *list = NULL;
+    struct config_changes changes = {0};
     char digits[NUMBERS][12];
-    size_t n = 0;
 
+    if (flags != CAIRN_CONFIG_DRY_RUN && cairn_admin_get_configs(cli->client, cli->timeout_ms, &list, NULL) != 0) {
+        cli_warn("the configs cannot be read, so earlier attempts and delays are neither saved nor restored");
+    }
     for (size_t i = 0; i < NUMBERS; i++) {
-        snprintf(digits[i], sizeof digits[i], "%u", a->numbers[i]);
-        values[i] = a->numbers[i] != NOT_GIVEN ? digits[i] : NULL;
+        const char *current = value_of(list, group, "", keys[i]);
+        const char *saved = value_of(list, group, SAVED, keys[i]);
+        const char *value = !on ? "" : current == NULL ? saved : NULL;
+
+        (void)snprintf(digits[i], sizeof digits[i], "%u", a->numbers[i]);
+        add_change(&changes, group, "", keys[i], a->numbers[i] != NOT_GIVEN ? digits[i] : value);
+        if (strlen(group) + strlen(SAVED) <= GROUP_MAX_BYTES) { /* a longer name cannot have retries */
+            add_change(&changes, group, SAVED, keys[i], !on ? current : saved != NULL ? "" : NULL);
+        }
     }
-    for (size_t i = 0; i < CONFIGS; i++) {
-        snprintf(names[i], NAME_SIZE, "group.%s.%s", group, keys[i]);
-        changes[n] = (struct cairn_setting){names[i], values[i]};
-        n += values[i] != NULL;
-    }
-    return cairn_admin_set_configs(cli->client, changes, n, flags, cli->timeout_ms, error);
+    add_change(&changes, group, "", "share.order", a->order);
+    add_change(&changes, group, "", "share.auto.offset.reset", a->start.from);
+    add_change(&changes, group, "", "retries.enable", on ? "true" : "");
+    int rv = cairn_admin_set_configs(cli->client, changes.settings, changes.count, flags, cli->timeout_ms, error);
+    cairn_config_list_free(list);
+    return rv;
 }
 
 /* A failed record is larger than it was, by its new headers. A topic that exists keeps its size and retention. */
@@ -362,7 +403,8 @@ const struct command command_group_retries = {
                 "  cairn group retries billing\n",
     .notes = "It works for consumer groups and share groups, even before they exist. The defaults cover a one-hour "
              "outage. With on, it creates the topics GROUP.failed, GROUP.retry and dlq.GROUP, which keep records for "
-             "30 days. With off, the topics and the settings stay. "
+             "30 days. With off, the topics stay, and the attempts and delays are saved for the next on, as "
+             "group.GROUP:saved.*. "
              "--from and --from-group do not move a group that has already started. Without them, the command counts "
              "the records that a new share group would skip, in up to 100 topics. "
              "To be alerted when records are late, also set group.GROUP.lag.objective.seconds.",
