@@ -43,7 +43,7 @@ static bool has_finished(const struct engine_queue *q)
 }
 
 /* For a program without a callback for events. It may end at any error of cairn_worker_run(), which therefore returns
- * only a missing right, as it does for the topics that the worker reads. */
+ * only a missing right for which jobs wait, as it does for the topics that the worker reads. */
 static void pass_on_reports(struct cairn_worker *w)
 {
     struct engine_queue *engine = &w->queue->engine;
@@ -51,7 +51,8 @@ static void pass_on_reports(struct cairn_worker *w)
 
     while (engine_queue_take_report(engine, &report)) {
         bool lacks_right = report.code == ERR_TOPIC_FORBIDDEN || report.code == ERR_FORBIDDEN;
-        if (lacks_right && w->was_run && !engine->stopping && engine->trouble.code == 0) {
+        if (lacks_right && engine->results.refused_jobs > 0 && w->was_run && !engine->stopping &&
+            engine->trouble.code == 0) {
             engine->trouble = report;
         } else {
             (void)dprintf(STDERR_FILENO, "libcairn: group %s: %s\n", engine->group, report.text);

@@ -15,6 +15,7 @@ from locked import PASSWORD, Locked
 LIMIT_S = 200
 CONCURRENCY = 8
 AT_RISK = 4 * CONCURRENCY  # the running jobs of 50 ms, and those that begin until a result is 100 ms late
+PROBES = 4  # jobs that begin beyond the concurrency in the first two minutes without a right
 CUSTOMERS = 50
 GROUP = "group retries paying on --order key --from earliest"
 CRASHED = 70  # the service's exit status
@@ -75,11 +76,11 @@ class Service(contextlib.ExitStack):
 def lacks_the_right_to_write(cluster, service):
     service.send(30)
     service.start("max_hold_ms", "3000", "retry_overdue", "true")
-    service.await_report("run: ", "no job begins", "send to receipts", "not authorized")
+    service.await_report("run: ", "it waits until", "send to receipts", "not authorized")
     missing = [line.split("  #")[0] for line in cluster.cairn("acl missing").splitlines()]
     check(missing == ["cairn acl allow shop --write topic:receipts"], f"acl missing prints {missing}")
     service.await_report("its result is still not written")
-    check(len(service.charges()) <= CONCURRENCY, f"these were charged without receipts: {service.charges()}")
+    check(len(service.charges()) <= CONCURRENCY + PROBES, f"these were charged without receipts: {service.charges()}")
     cluster.cairn(missing[0].removeprefix("cairn "))
     check(service.repeats() == 0, f"the missing right has repeated charges: {service.charges()}")
 

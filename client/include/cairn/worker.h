@@ -94,8 +94,8 @@ CAIRN_API int cairn_worker_open(struct cairn_client *client, const char *group, 
 
 /* Blocks until the worker is told to stop, and then returns 0. With threads=0, it calls the handler meanwhile.
  * Errors after which the worker keeps trying, so print them and call it again: those of cairn_queue_take,
- * CAIRN_ERR_UNKNOWN_TOPIC (once for each topic that does not exist), and a missing right to write a result, unless an
- * event reports that. CAIRN_ERR_INVALID: called in a handler. */
+ * CAIRN_ERR_UNKNOWN_TOPIC (once for each topic that does not exist), and a missing right for which results wait, unless
+ * an event reports that. CAIRN_ERR_INVALID: called in a handler. */
 CAIRN_API int cairn_worker_run(struct cairn_worker *worker, struct cairn_error *error);
 
 /* For an event loop: readable while cairn_worker_dispatch should be called. Do not read or close it. */
@@ -108,10 +108,15 @@ CAIRN_API int cairn_worker_dispatch(struct cairn_worker *worker);
 /* Sends a result of a worker's job, like cairn_producer_send, but ignores the message's tag. Call it before you end the
  * job. The end waits until all results are durable. A repeated job sends its results again.
  *
- * If the topic refuses all records (a missing right, for example) or has not taken the result within 5 s, the worker
- * keeps trying, and begins no job until the result is written. If only this result is refused, now or later (its size,
- * for example), the acceptance becomes a rejection with the error as its reason, or a release if the group has no
- * dead-letter topic. After 100 such jobs in a row, only one job begins each second, until one succeeds.
+ * If the topic has not taken the result within 5 s, the worker keeps trying, and begins no job until it is written. If
+ * only this result is refused, now or later (its size, for example), the acceptance becomes a rejection with the error
+ * as its reason, or a release if the group has no dead-letter topic. After 100 such jobs in a row, only one job begins
+ * each second, until one succeeds.
+ *
+ * If the topic is missing or forbidden, the job waits and counts against the concurrency. Once a later job has written
+ * all its results to other topics, the acceptance becomes a release. For a topic that this worker has never written to,
+ * an earlier job is enough, for up to 10 new records in a row (or the concurrency, if that is more). While waiting jobs
+ * fill the concurrency, one more job begins after 1 s, and further ones after pauses that double from 10 s to 320 s.
  *
  * When an outage begins, the running jobs and those that begin within 100 ms wait for their results. With fast
  * handlers, these are many more than the concurrency. They are repeated only if the worker ends first, or if another
@@ -119,7 +124,7 @@ CAIRN_API int cairn_worker_dispatch(struct cairn_worker *worker);
  *
  * After an error, the result is not sent. CAIRN_ERR_INVALID (also if the job is from cairn_queue_take) and
  * CAIRN_ERR_TOO_BIG concern only this result. With CAIRN_ERR_BUFFER_FULL, CAIRN_ERR_NOMEM and CAIRN_ERR_UNKNOWN_TOPIC,
- * the acceptance becomes a release. The worker then waits for a missing topic, unless you reject the job. */
+ * the acceptance becomes a release. The job may first wait for a missing topic, unless you reject it. */
 CAIRN_API int cairn_job_send(struct cairn_job *job, const struct cairn_message *message);
 
 #define CAIRN_UNTIL_RESUMED UINT32_MAX

@@ -186,6 +186,7 @@ void engine_queue_stop(struct engine *engine, void *queue)
     free(q->expected.items);
     codec_scratch_close(&q->scratch);
     queue_reports_drop(q);
+    queue_results_free(q);
     list_remove(&q->task.link);
 }
 

@@ -15,6 +15,7 @@
 struct accum_record;
 struct job_result;
 struct producer;
+struct written_topic;
 
 /* QueueAck.type */
 enum { JOB_OPEN, JOB_ACCEPT, JOB_RELEASE, JOB_REJECT, JOB_RENEW, JOB_RETURN, JOB_BEGIN, JOB_ABANDON };
@@ -55,6 +56,8 @@ struct job {
     int reported_error;         /* the last cause for which the program heard that they wait */
     uint32_t instead_of_accept; /* after a result was lost; otherwise JOB_OPEN */
     uint32_t outcome; /* the type of its last acknowledgement; JOB_OPEN until the program ends it */
+    uint32_t results_refused; /* of @results, those whose topic is missing or forbidden */
+    bool has_written_result;
     bool has_invalid_result;
     bool lock_lost;
     bool is_overdue;      /* a worker's program has had it for longer than max_hold_ms */
@@ -106,6 +109,13 @@ struct queue_results {
     uint64_t latency_ns;      /* until a result is durable, as a moving average; 0: none was written yet */
     struct cairn_error cause; /* of the latest one that is failing */
     uint64_t invalid_jobs;    /* in a row that had an invalid result */
+    /* about topics that are missing or forbidden */
+    struct written_topic *topics; /* those that have taken a result, by name */
+    uint32_t refused_jobs;        /* that wait with such a result */
+    uint32_t refused_first_jobs;  /* of these, first attempts */
+    uint32_t failed_first_jobs;   /* first attempts that have failed at once for this reason since the last success */
+    uint64_t success_ns;          /* when the latest job began whose results were all written; 0: there is none */
+    uint64_t probe_ns;            /* before this time, no job begins beyond the concurrency */
 };
 
 /* About single jobs of a worker: queue_status.c. */

@@ -54,6 +54,9 @@ uint32_t queue_free_slots(const struct engine_queue *q)
     if (!queue_results_are_prompt(q)) {
         used += q->counts[JOB_WRITING];
     }
+    if (used >= q->concurrency && queue_results_allow_probe(q)) {
+        return 1;
+    }
     return q->concurrency - MIN(used, q->concurrency);
 }
 

@@ -59,7 +59,9 @@ void queue_leader_cancel(struct queue_node *node); /* its calls */
 
 void queue_results_tick(struct engine_queue *q);
 void queue_results_drop(struct job *job, bool only_withdrawn); /* the producer must not have them */
-void queue_results_count_acceptance(const struct job *job);
+void queue_results_free(struct engine_queue *q);
+void queue_results_count_end(const struct job *job);
+bool queue_results_allow_probe(const struct engine_queue *q); /* one job may begin beyond the concurrency */
 bool queue_results_are_prompt(const struct engine_queue *q);  /* none takes much longer than usual */
 bool queue_results_are_invalid(const struct engine_queue *q); /* those of all recent jobs */
 bool queue_results_hold_back(const struct engine_queue *q);   /* no job may begin */

@@ -140,11 +140,9 @@ void queue_job_end_if_written(struct job *job)
     if (job->state != JOB_WRITING || job->results > 0) {
         return;
     }
-    if (job->outcome == JOB_ACCEPT) {
-        queue_results_count_acceptance(job);
-        if (job->instead_of_accept != JOB_OPEN && !MUTANT(ACCEPT_BEFORE_RESULT)) {
-            job->outcome = job->instead_of_accept;
-        }
+    queue_results_count_end(job);
+    if (job->outcome == JOB_ACCEPT && job->instead_of_accept != JOB_OPEN && !MUTANT(ACCEPT_BEFORE_RESULT)) {
+        job->outcome = job->instead_of_accept;
     }
     job->queue->totals.outcomes[job->outcome]++;
     queue_job_enter(job, job->outcome == JOB_RETURN && job->ack.delay_ms > 0 ? JOB_DELAYED : JOB_ENDED);

@@ -4,6 +4,9 @@
  * may pass. Meanwhile the worker begins no other job. The results also go on after the job's lock has ended, because
  * only a written result shows that the outage is over, and the job's acceptance then still counts.
  *
+ * A topic that is missing or forbidden may concern all jobs, or only one whose record names it. Only other jobs can
+ * show which. So such a job waits and counts against the concurrency, and its attempt fails once others have succeeded.
+ *
  * A node refuses a whole batch for one bad record. The results of such a batch are sent again one by one, so that only
  * the bad one fails. */
 #include <assert.h>
@@ -22,6 +25,16 @@
 #define RESULT_RETRY_NS NS_PER_S
 /* After so many in a row, the topic may refuse every result, and only one job begins each second. */
 #define INVALID_JOBS_MAX 100
+/* So many jobs in a row, or the concurrency, may fail at once for topics that have never taken a result. */
+#define FAILED_FIRST_JOBS_MIN 10U
+#define PROBE_PAUSE_NS (10 * NS_PER_S) /* it doubles with each further job that is refused */
+#define PROBE_DOUBLINGS_MAX 5U
+
+struct written_topic {
+    uint64_t written_ns; /* its latest result; 0: it has refused results since, while other topics took theirs */
+    UT_hash_handle hh;
+    char name[];
+};
 
 struct job_result {
     struct job *job;
@@ -30,7 +43,8 @@ struct job_result {
     uint64_t created_ns;
     size_t size_bytes;
     bool is_waiting;   /* to be sent again; otherwise the producer has it */
-    bool is_failing;   /* it was refused or is overdue, and stops the worker until it is written */
+    bool is_failing;   /* it has failed or is overdue, and stops the worker until it is written */
+    bool is_refused;   /* its topic was missing or forbidden */
     bool goes_alone;   /* in a batch of its own */
     bool is_withdrawn; /* the program was told that its topic is missing. It only waits for that, and is never sent */
     int32_t partition; /* of its last batch; -1: it was in none */
@@ -42,6 +56,54 @@ static bool concerns_one_record(int error)
 {
     return error == ERR_TOO_BIG || error == ERR_BATCH_TOO_BIG || error == ERR_INVALID || error == ERR_INVALID_RECORD ||
            error == ERR_INVALID_TIMESTAMP || error == ERR_REPEATED;
+}
+
+static bool concerns_one_topic(int error)
+{
+    return error == ERR_UNKNOWN_TOPIC || error == ERR_TOPIC_FORBIDDEN || error == ERR_FORBIDDEN;
+}
+
+/* ---- the topics that have taken results -------------------------------------------------------------------------- */
+
+static struct written_topic *find_topic(const struct queue_results *results, const char *name)
+{
+    struct written_topic *topic;
+
+    HASH_FIND_STR(results->topics, name, topic);
+    return topic;
+}
+
+/* Without memory, the topic stays unknown. */
+static void note_written(struct engine_queue *q, const char *name)
+{
+    struct written_topic *topic = find_topic(&q->results, name);
+
+    if (topic == NULL) {
+        size_t size = strlen(name) + 1;
+        topic = calloc(1, sizeof *topic + size);
+        if (topic == NULL) {
+            return;
+        }
+        memcpy(topic->name, name, size);
+        HASH_ADD_STR(q->results.topics, name, topic);
+        if (topic->hh.tbl == NULL) {
+            free(topic);
+            return;
+        }
+    }
+    topic->written_ns = q->now_ns;
+}
+
+void queue_results_free(struct engine_queue *q)
+{
+    struct written_topic *topic = q->results.topics;
+
+    HASH_CLEAR(hh, q->results.topics);
+    while (topic != NULL) {
+        struct written_topic *next = topic->hh.next;
+        free(topic);
+        topic = next;
+    }
 }
 
 /* ---- the life of a result ---------------------------------------------------------------------------------------- */
@@ -86,6 +148,10 @@ static void result_free(struct job_result *result)
 {
     struct job *job = result->job;
 
+    if (result->is_refused && --job->results_refused == 0) {
+        job->queue->results.refused_jobs--;
+        job->queue->results.refused_first_jobs -= job->shown.attempt == 1;
+    }
     job->results--;
     job->results_waiting -= result->is_waiting;
     job->queue->results.failing -= result->is_failing;
@@ -108,18 +174,24 @@ void queue_results_drop(struct job *job, bool only_withdrawn)
 
 /* ---- failures ---------------------------------------------------------------------------------------------------- */
 
+/* Call it before @result is marked. */
+static void note_failure(const struct job_result *result, int error, const char *text)
+{
+    struct engine_queue *q = result->job->queue;
+
+    /* engine_queue_result_lost() counts a withdrawn one. */
+    q->totals.failed_results += !result->is_failing && !result->is_refused && !result->is_withdrawn;
+    q->results.cause.code = error;
+    (void)snprintf(q->results.cause.text, sizeof q->results.cause.text, "%s", text);
+}
+
 static void stop_worker(struct job_result *result, int error, const char *text)
 {
     struct job *job = result->job;
-    struct engine_queue *q = job->queue;
 
-    if (!result->is_failing) {
-        result->is_failing = true;
-        q->results.failing++;
-        q->totals.failed_results += !result->is_withdrawn; /* which engine_queue_result_lost() counts */
-    }
-    q->results.cause.code = error;
-    (void)snprintf(q->results.cause.text, sizeof q->results.cause.text, "%s", text);
+    note_failure(result, error, text);
+    job->queue->results.failing += !result->is_failing;
+    result->is_failing = true;
     if (job->reported_error != error) {
         job->reported_error = error;
         queue_report(job, error, "no job begins until its result can be written: %s", text);
@@ -146,6 +218,74 @@ void engine_queue_result_lost(struct job *job, int error, const char *text)
     }
 }
 
+/* Later attempts do not lengthen the pause: after a restart, many bad records may come back before the first good one.
+ */
+static uint64_t probe_pause_ns(const struct engine_queue *q)
+{
+    if (q->results.refused_first_jobs <= q->concurrency) {
+        return RESULT_RETRY_NS;
+    }
+    return PROBE_PAUSE_NS << MIN(q->results.refused_first_jobs - q->concurrency - 1, PROBE_DOUBLINGS_MAX);
+}
+
+/* The report waits for the second refusal, because other jobs may succeed until then. */
+static void await_topic(struct job_result *result, int error, const char *text)
+{
+    struct job *job = result->job;
+    struct engine_queue *q = job->queue;
+
+    note_failure(result, error, text);
+    q->results.failing -= result->is_failing;
+    result->is_failing = false;
+    if (!result->is_refused && job->results_refused++ == 0) {
+        q->results.refused_jobs++;
+        q->results.refused_first_jobs += job->shown.attempt == 1;
+        q->results.probe_ns = q->now_ns + probe_pause_ns(q);
+    }
+    if (result->is_refused && job->reported_error != error) {
+        job->reported_error = error;
+        queue_report(job, error, "it waits until its result can be written: %s", text);
+    }
+    result->is_refused = true;
+}
+
+/* The topic has refused @result. True: other jobs show that this is no outage, and the refusal is noted as the job's.
+ */
+static bool blame_job(const struct job_result *result)
+{
+    const struct job *job = result->job;
+    struct queue_results *results = &job->queue->results;
+    struct written_topic *topic = find_topic(results, result->record.topic);
+    uint64_t written_ns = topic != NULL ? topic->written_ns : 0;
+
+    if (written_ns < result->created_ns && results->success_ns > result->created_ns) {
+        if (topic != NULL) {
+            topic->written_ns = 0;
+        }
+        return true;
+    }
+    /* An earlier success is enough for a topic that has never worked, unless many jobs in a row are refused. */
+    if (written_ns != 0 || results->success_ns == 0 ||
+        (job->shown.attempt == 1 &&
+         results->failed_first_jobs >= MAX(job->queue->concurrency, FAILED_FIRST_JOBS_MIN))) {
+        return false;
+    }
+    results->failed_first_jobs += job->shown.attempt == 1;
+    return true;
+}
+
+static void fail_attempt(struct job_result *result, int error, const char *text)
+{
+    struct job *job = result->job;
+
+    if (!result->is_withdrawn) { /* or cairn_job_send() does this */
+        job->queue->totals.failed_results -= result->is_refused || result->is_failing; /* it is counted once */
+        job->reported_error = 0;
+        engine_queue_result_lost(job, error, text);
+    }
+    result_free(result);
+}
+
 /* The producer does not have @result, and never wrote it unless @error leaves that open. False: it was freed. */
 static bool keep_or_lose(struct job_result *result, int error, const char *cause)
 {
@@ -158,9 +298,18 @@ static bool keep_or_lose(struct job_result *result, int error, const char *cause
         engine_queue_result_lost(job, error, text);
         return false;
     }
+    if (concerns_one_topic(error) && blame_job(result)) {
+        fail_attempt(result, error, text);
+        return false;
+    }
     set_waiting(result, true);
-    if (error != ERR_LEADER_NOT_READY && error != ERR_BUFFER_FULL) { /* these count when the result is overdue */
-        job->retry_ns = job->queue->now_ns + RESULT_RETRY_NS;
+    if (error == ERR_LEADER_NOT_READY || error == ERR_BUFFER_FULL) {
+        return true; /* these count when the result is overdue */
+    }
+    job->retry_ns = job->queue->now_ns + RESULT_RETRY_NS;
+    if (concerns_one_topic(error)) {
+        await_topic(result, error, text);
+    } else {
         stop_worker(result, error, text);
     }
     return true;
@@ -234,9 +383,13 @@ void engine_queue_results_delivered(const struct cairn_delivery *delivery)
 
         engine_queue_set_time(job->queue, job->queue->engine->now_ns);
         result->partition = delivery->partition;
+        if (delivery->code == 0 && i == 0) {
+            note_written(job->queue, result->record.topic);
+        }
         if (delivery->code == 0 && has_overtaken(result)) {
             set_waiting(result, true); /* it is written again, so that a job's last result is also the last record */
         } else if (delivery->code == 0) {
+            job->has_written_result = true;
             measure_latency(result);
             result_free(result);
         } else if (concerns_one_record(delivery->code) && delivery->count > 1 && !MUTANT(BATCH_FAILS_ALL_RESULTS)) {
@@ -309,7 +462,7 @@ static void find_overdue(struct engine_queue *q)
         if (q->now_ns - result->created_ns < RESULT_OVERDUE_MS * NS_PER_MS) {
             break;
         }
-        if (!result->is_failing) {
+        if (!result->is_failing && result->job->results_refused == 0) {
             (void)snprintf(text, sizeof text, "send to %.60s: %.180s", result->record.topic,
                            producer_delay_cause(q->results.producer, result->record.topic));
             stop_worker(result, ERR_TIMEOUT, text);
@@ -331,10 +484,17 @@ void queue_results_tick(struct engine_queue *q)
 
 /* ---- whether a job may begin ------------------------------------------------------------------------------------- */
 
-void queue_results_count_acceptance(const struct job *job)
+void queue_results_count_end(const struct job *job)
 {
     struct queue_results *results = &job->queue->results;
 
+    if (job->has_written_result && job->instead_of_accept == JOB_OPEN) {
+        results->success_ns = MAX(results->success_ns, job->begun_ns);
+        results->failed_first_jobs = 0;
+    }
+    if (job->outcome != JOB_ACCEPT) {
+        return;
+    }
     if (job->has_invalid_result) {
         results->invalid_jobs++;
     } else if (job->instead_of_accept == JOB_OPEN) {
@@ -347,6 +507,9 @@ bool queue_results_are_prompt(const struct engine_queue *q)
     if (list_empty(&q->results.all)) {
         return true;
     }
+    if (q->results.refused_jobs > 0) {
+        return MUTANT(JOBS_BEGIN_WITHOUT_RESULTS);
+    }
     if (q->results.latency_ns == 0) {
         return false; /* nothing shows yet that this worker can write at all */
     }
@@ -355,6 +518,12 @@ bool queue_results_are_prompt(const struct engine_queue *q)
 
     return q->now_ns - oldest->created_ns < MIN(usual_ns, RESULT_PROMPT_MAX_MS * NS_PER_MS) ||
            MUTANT(WRITING_JOBS_UNBOUNDED);
+}
+
+bool queue_results_allow_probe(const struct engine_queue *q)
+{
+    return q->counts[JOB_RUNNING] == 0 && q->counts[JOB_WRITING] == q->results.refused_jobs &&
+           q->now_ns >= q->results.probe_ns;
 }
 
 bool queue_results_are_invalid(const struct engine_queue *q)
@@ -374,6 +543,7 @@ void queue_results_check(const struct engine_queue *q)
 {
     size_t size_bytes = 0;
     size_t failing = 0;
+    size_t refused_jobs = 0;
     size_t count = 0;
 
     for (int state = 0; state < JOB_STATES; state++) {
@@ -394,10 +564,13 @@ void queue_results_check(const struct engine_queue *q)
             assert(waiting == job->results_waiting);
             assert(kept == 0 || state == JOB_RUNNING || state == JOB_WRITING);
             assert(kept > 0 || state != JOB_WRITING);
+            assert(job->results_refused <= kept);
+            refused_jobs += job->results_refused > 0;
             count += kept;
         }
     }
     assert(list_empty(&q->results.all) == (count == 0));
     assert(failing == q->results.failing);
+    assert(refused_jobs == q->results.refused_jobs);
     assert(size_bytes == q->results.size_bytes);
 }

@@ -158,7 +158,7 @@ enum cairn_worker_state engine_queue_state(const struct engine_queue *q, struct 
     if (q->stopping) {
         return explain(why, CAIRN_WORKER_STOPPING, 0, "the worker was told to stop");
     }
-    if (q->results.failing > 0) {
+    if (q->results.failing > 0 || q->results.refused_jobs > 0) {
         return explain(why, CAIRN_WORKER_RESULTS_FAILING, q->results.cause.code, q->results.cause.text);
     }
     if (queue_overdue_jobs(q) == q->concurrency) {

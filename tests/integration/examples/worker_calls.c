@@ -184,7 +184,7 @@ static void send_to_missing_topic(void *arg, struct cairn_job *job)
     }
 }
 
-static void a_missing_topic_for_results_stops_the_worker(void)
+static void a_job_waits_for_the_missing_topic_of_its_result(void)
 {
     struct cairn_topic_spec created = {.name = "created", .partitions = 1};
     struct cairn_error why;
@@ -194,7 +194,8 @@ static void a_missing_topic_for_results_stops_the_worker(void)
     await_stat(CAIRN_WORKER_WRITING_JOBS, 1);
     expect(cairn_worker_state(worker, &why), CAIRN_WORKER_RESULTS_FAILING);
     assert(why.code == CAIRN_ERR_UNKNOWN_TOPIC && strstr(why.text, "created") != NULL);
-    expect(calls, 2);
+    await_stat(CAIRN_WORKER_ACCEPTED_TOTAL, JOBS - 2); /* these have no results */
+    expect(calls, JOBS);
     expect(cairn_admin_create_topic(client, &created, WAIT_MS, &error), 0);
     await_stat(CAIRN_WORKER_ACCEPTED_TOTAL, JOBS - 1);
     expect(cairn_worker_close(worker, WAIT_MS), 0);
@@ -348,7 +349,7 @@ int main(int argc, char **argv)
     if (version_warnings == 0) {
         prefetched_jobs_of_a_queue_keep_their_attempts();
         without_dead_letters_an_invalid_result_keeps_its_attempts();
-        a_missing_topic_for_results_stops_the_worker();
+        a_job_waits_for_the_missing_topic_of_its_result();
         a_paused_worker_returns_jobs_and_counts_them();
         a_program_that_a_handler_starts_can_be_terminated();
     }

@@ -132,13 +132,18 @@ static void crash(struct real_queue *m)
 }
 
 /* The bound on repeats. A job whose work is done is never released because of its results, so only the end of its lock
- * can repeat it. No other job begins while they are refused, so that affects at most the jobs that were running. */
+ * can repeat it. While they are refused, it counts against the concurrency, and only single jobs begin beyond that,
+ * after a pause. */
 static void check_repeats(const struct real_queue *m)
 {
     if (m->queue.totals.outcomes[JOB_RELEASE] > m->releases) {
         oracle_violation(m->books->w->oracle, "queues: libcairn releases a job that its program has finished");
     }
-    if (m->results.is_refused && engine_queue_can_take(&m->queue)) {
+    const struct engine_queue *q = &m->queue;
+    bool is_full = q->counts[JOB_RUNNING] + q->counts[JOB_WRITING] >= q->concurrency;
+    bool may_probe = q->counts[JOB_RUNNING] == 0 && q->now_ns >= q->results.probe_ns;
+
+    if (m->results.is_refused && is_full && !may_probe && engine_queue_can_take(q)) {
         oracle_violation(m->books->w->oracle, "queues: libcairn would begin a job while its results are refused");
     }
 }

@@ -615,25 +615,74 @@ static void jobs_begin_while_prompt_results_are_written(void **state)
     finish_partition();
 }
 
-static void refused_results_wait_and_no_other_job_begins(void **state)
+static void refused_results_wait_and_few_other_jobs_begin(void **state)
 {
-    create_backlog(1, 3, 3);
+    create_backlog(PARTITIONS, 3, 3);
     send_results(3, 10);
-    for (unsigned offset = 1; offset < KEYS; offset++) {
-        ledger.payments[0][offset].failures = 1; /* so slots are free, and jobs are ready */
-        ledger.payments[0][offset].duration_ms = 2000;
-    }
     ledger.refusal = ERR_TOPIC_FORBIDDEN;
     worker_start(&workers[0]);
     door_run(&d, 40000);
-    assert_int_equal(ledger.calls, CONCURRENCY);
-    assert_int_equal(ledger.reports, 1);
-    assert_reported(ERR_TOPIC_FORBIDDEN, "offset 0: no job begins");
-    assert_int_equal(worker_stat(&workers[0], CAIRN_WORKER_WRITING_JOBS), 1);
+    assert_int_equal(ledger.calls, CONCURRENCY + 3); /* after 1 s, 10 s and 20 s */
+    assert_int_equal(ledger.reports, ledger.calls);
+    assert_reported(ERR_TOPIC_FORBIDDEN, "it waits until its result can be written");
+    assert_int_equal(worker_stat(&workers[0], CAIRN_WORKER_WRITING_JOBS), ledger.calls);
     assert_int_equal(worker_stat(&workers[0], CAIRN_WORKER_WAITING_JOBS), 0);
-    assert_int_equal(worker_stat(&workers[0], CAIRN_WORKER_FAILED_RESULTS_TOTAL), 1);
+    assert_int_equal(worker_stat(&workers[0], CAIRN_WORKER_FAILED_RESULTS_TOTAL), ledger.calls);
     ledger.refusal = 0;
     finish_partition();
+}
+
+static void a_right_that_is_revoked_uses_no_attempts(void **state)
+{
+    create_backlog(PARTITIONS, 3, 5);
+    send_results(3, 10);
+    worker_start(&workers[0]);
+    run_until_set(&ledger.payments[0][KEYS].running);
+    uint32_t calls = ledger.calls;
+
+    ledger.refusal = ERR_TOPIC_FORBIDDEN;
+    door_run(&d, 40000);
+    assert_in_range(ledger.calls, calls, calls + 2 * CONCURRENCY);
+    ledger.refusal = 0;
+    finish_partition();
+    assert_int_equal(worker_stat(&workers[0], CAIRN_WORKER_RELEASED_TOTAL), 0);
+}
+
+/* The first three records are bad, so nothing shows at first that the worker can write. */
+static void a_missing_topic_fails_only_the_jobs_that_name_it(void **state)
+{
+    unsigned bad = 0;
+
+    create_backlog(1, 3, 5);
+    send_results(3, 10);
+    for (unsigned offset = 0; offset < ledger.offsets; offset++) {
+        ledger.payments[0][offset].is_misrouted = offset < 3 || offset % 7 == 0;
+        bad += ledger.payments[0][offset].is_misrouted;
+    }
+    worker_start(&workers[0]);
+    worker_set_concurrency(&workers[0], 1);
+    finish_within(90000);
+    finish_partition();
+    assert_reported(ERR_UNKNOWN_TOPIC, "so it is released");
+    assert_int_equal(worker_stat(&workers[0], CAIRN_WORKER_RELEASED_TOTAL), bad * ATTEMPTS);
+    assert_int_equal(worker_stat(&workers[0], CAIRN_WORKER_ACCEPTED_TOTAL), ledger.expected - bad);
+}
+
+/* Every other job has no result. The rest write to one topic that works, and to one that is missing. */
+static void only_a_job_with_all_its_results_disproves_an_outage(void **state)
+{
+    create_backlog(PARTITIONS, 3, 3);
+    send_results(3, 10);
+    for (uint32_t i = 0; i < ledger.expected; i++) {
+        struct payment *p = &ledger.payments[i / ledger.offsets][i % ledger.offsets];
+        p->is_misrouted = i % 2 == 0;
+        p->result_bytes = p->is_misrouted ? 10 : 0;
+    }
+    worker_start(&workers[0]);
+    door_run(&d, 40000);
+    assert_int_equal(worker_stat(&workers[0], CAIRN_WORKER_RELEASED_TOTAL), 0);
+    assert_in_range(worker_stat(&workers[0], CAIRN_WORKER_WRITING_JOBS), CONCURRENCY, CONCURRENCY + 3);
+    assert_int_equal(worker_state(&workers[0]), CAIRN_WORKER_RESULTS_FAILING);
 }
 
 static void results_outlast_an_outage_of_the_cluster(void **state)
@@ -816,7 +865,10 @@ int main(int argc, char **argv)
         TEST(an_acceptance_from_before_a_reset_does_not_count),
         TEST(results_without_a_leader_stop_the_worker_for_longer_than_its_locks),
         TEST(jobs_begin_while_prompt_results_are_written),
-        TEST(refused_results_wait_and_no_other_job_begins),
+        TEST(refused_results_wait_and_few_other_jobs_begin),
+        TEST(a_right_that_is_revoked_uses_no_attempts),
+        TEST(a_missing_topic_fails_only_the_jobs_that_name_it),
+        TEST(only_a_job_with_all_its_results_disproves_an_outage),
         TEST(results_outlast_an_outage_of_the_cluster),
         TEST(an_invalid_result_rejects_only_its_own_job),
         TEST(only_invalid_results_slow_the_worker_down),
