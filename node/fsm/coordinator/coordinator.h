@@ -78,6 +78,7 @@ struct coordinator_request {
     uint64_t revision; /* of the caller's metadata */
     struct topic_table replaced; /* the topics that have taken their names over from others. Borrowed; may be empty */
     bool saves_restarts;         /* the cluster has GROUP_RESTART_VERSION */
+    uint32_t connection;         /* a hash of the client's host and port; 0: it has none */
     struct coordinator_lookup *lookup; /* answer; NULL in a new request */
     uint64_t save;    /* used by the coordinator: the answer waits until this change of the group is saved */
 };

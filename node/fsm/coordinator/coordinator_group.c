@@ -92,6 +92,7 @@ void coordinator_free_group(struct coordinator *c, struct live_group *g)
     blob_release(g->protocol);
     blob_release(g->leader);
     streams_group_close(g);
+    group_free_offers(g);
     free(g);
 }
 
@@ -341,6 +342,7 @@ int group_add_member(struct coordinator *c, struct live_group *g, struct consume
     memset(info, 0, sizeof *info);
     m->group = g;
     m->fresh = true;
+    m->joined_revision = g->revision;
     m->session.kind = DEADLINE_SESSION;
     if (g->n_members == 0) {
         group_resume_added_partitions(c, g->id->data);
@@ -414,5 +416,6 @@ void group_touch(struct coordinator *c, struct live_member *m)
 {
     uint64_t end_ms = c->now_ms + (uint64_t)m->info.session_timeout_ms;
     m->inherited = false;
+    group_age_offers(c, m);
     deadline_set(&c->deadlines, &m->session, m->due_ms != 0 && m->due_ms < end_ms ? m->due_ms : end_ms);
 }

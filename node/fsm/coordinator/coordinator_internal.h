@@ -36,6 +36,8 @@ struct live_member {
     struct blob *task_ends;
     uint64_t joined_ms; /* streams: its join and its last heartbeat; 0: another coordinator has received it */
     uint64_t heard_ms;
+    uint64_t joined_revision; /* the group's revision when it joined, or when the group was loaded */
+    uint32_t connection;      /* of the request that was last answered with its assignment; 0: unknown */
     struct list link;  /* in order of joining */
     UT_hash_handle hh;
 };
@@ -100,6 +102,7 @@ struct live_group {
     bool save_whole;      /* more than some members, */
     struct blob *removed; /* or it has removed this one */
     struct live_streams streams;
+    struct start_offer *offers; /* see added_partitions.c */
     UT_hash_handle hh;
 };
 
@@ -221,9 +224,15 @@ void coordinator_expire(struct coordinator *c);
 /* ---- added_partitions.c ----------------------------------------------------------------------------------------- */
 
 /* Call it before g->revision rises to that of c->replaced, ... */
-void group_start_added_partitions(struct coordinator *c, const struct live_group *g);
+void group_start_added_partitions(struct coordinator *c, struct live_group *g);
 /* ... and this when the group @id gets its first member, or a client lists its offsets. */
 void group_resume_added_partitions(struct coordinator *c, const char *id);
+/* Whether the sender of @f starts at the beginning of @part, in which @g has no offset. True at most once. */
+bool group_take_offer(const struct coordinator *c, struct live_group *g, const struct coordinator_fetch *f,
+                      const struct coordinator_part *part);
+/* Limits the time for the offers of the partitions that @m holds, and frees the offers that are over. */
+void group_age_offers(const struct coordinator *c, const struct live_member *m);
+void group_free_offers(struct live_group *g);
 
 /* ---- replaced_topics.c ------------------------------------------------------------------------------------------ */
 

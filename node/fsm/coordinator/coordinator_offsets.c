@@ -359,7 +359,8 @@ void coordinator_fetch_confirmed(struct coordinator *c, struct coordinator_fetch
         o = consumer_groups_offset(saved, &f->parts[i].topic, f->parts[i].partition);
         if (o != NULL) {
             fill_part(&f->parts[i], o);
-        } else if (group_starts_over(c, saved, &f->parts[i])) {
+        } else if (group_starts_over(c, saved, &f->parts[i]) ||
+                   (g != NULL && group_take_offer(c, g, f, &f->parts[i]))) {
             fill_part(&f->parts[i], &(struct consumer_offset){.leader_epoch = -1, .metadata = c->none});
         }
     }

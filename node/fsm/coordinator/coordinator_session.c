@@ -9,6 +9,7 @@ static void answer_sync(struct coordinator *c, struct live_group *g, struct live
 {
     assert(g->state == COORDINATOR_STABLE && g->assigned);
     m->sync_awaited = false;
+    m->connection = s->request.connection;
     group_touch(c, m);
     s->protocol_type_out = blob_acquire(g->protocol_type);
     s->protocol_out = blob_acquire(g->protocol);

@@ -291,6 +291,7 @@ static int step(struct coordinator *c, struct coordinator_beat *b, struct visit 
     if (rv == 0 && !awaits_target(b, v->member)) {
         rv = managed_reconcile(v->member, &v->claim);
     }
+    v->member->connection = b->request.connection;
     managed_touch(c, v->member, m->revoking != NULL);
     b->epoch_out = m->epoch;
     b->assignment_given = complete || b->epoch != m->epoch || !blob_equal(before, m->assigned);

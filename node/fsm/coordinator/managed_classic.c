@@ -206,6 +206,7 @@ int managed_sync(struct coordinator *c, struct live_member *m, struct coordinato
     }
     s->managed = true;
     m->sync_awaited = false;
+    m->connection = s->request.connection;
     group_touch(c, m);
     s->protocol_type_out = blob_acquire(m->group->protocol_type);
     s->protocol_out = blob_acquire(m->info.protocols[0].name);

@@ -581,12 +581,13 @@ static bool count_losses(struct service *s, struct service_groups *g)
 
 void service_groups(struct service *s, const struct service_context *ctx, struct service_groups *g)
 {
-    uint32_t host = (uint32_t)(service_hash_client(ctx->address) >> 32);
+    uint64_t client = service_hash_client(ctx->address);
 
     service_enter(ctx);
     begin(s, ctx, g);
     for (uint32_t i = 0; i < g->n; i++) {
-        g->calls[i].op.u.request.host = host;
+        g->calls[i].op.u.request.host = (uint32_t)(client >> 32);
+        g->calls[i].op.u.request.connection = (uint32_t)client;
     }
     if ((g->resets || (g->n > 0 && g->calls[0].op.verb == COORDINATOR_DELETE)) && count_losses(s, g)) {
         return;

@@ -460,8 +460,8 @@ static void grow_topic(uint32_t partitions)
     assert_int_equal(access_call(door_connect_admin(&d, 1), CALL_CREATE_PARTITIONS, &m.base), 0);
 }
 
-/* A new member subscribes to the topic whose name is @letter. Returns the generation. */
-static int32_t subscribe(const char *group, char letter, char member[CONSUMER_MEMBER_ID_MAX + 1])
+/* @member, or a new one if it is "", joins for the topic whose name is @letter. Returns the generation. */
+static int32_t join_for(const char *group, char letter, char member[CONSUMER_MEMBER_ID_MAX + 1])
 {
     const uint8_t subscription[] = {0, 0, 0, 0, 0, 1, 0, 1, (uint8_t)letter, 0, 0, 0, 0};
     struct kafka_join_group_request_protocol protocol = {kafka_string("range"), {subscription, sizeof subscription}};
@@ -470,6 +470,7 @@ static int32_t subscribe(const char *group, char letter, char member[CONSUMER_ME
 
     kafka_join_group_request_init(&m);
     m.group_id = kafka_string(group);
+    m.member_id = kafka_string(member);
     m.session_timeout_ms = m.rebalance_timeout_ms = 120000;
     m.protocol_type = kafka_string("consumer");
     m.protocols = &protocol;
@@ -477,8 +478,17 @@ static int32_t subscribe(const char *group, char letter, char member[CONSUMER_ME
     kafka_door_send(&k, KAFKA_API_JOIN_GROUP, 3, &m);
     ask_join_wait(&k, 3, &r);
     copy_text(r.member_id, member);
-    assert_int_equal(ask_sync(3, group, member, r.generation_id), 0);
     return r.generation_id;
+}
+
+/* A new member subscribes to the topic whose name is @letter. Returns the generation. */
+static int32_t subscribe(const char *group, char letter, char member[CONSUMER_MEMBER_ID_MAX + 1])
+{
+    member[0] = '\0';
+    int32_t generation = join_for(group, letter, member);
+
+    assert_int_equal(ask_sync(3, group, member, generation), 0);
+    return generation;
 }
 
 static int64_t committed(const char *group, int32_t partition)
@@ -577,6 +587,75 @@ static void only_groups_that_commit_in_a_topic_start_added_partitions_at_the_beg
     assert_int_equal(committed("stopped", 3), 40);
 }
 
+/* A rebalance gives @member of "g" this partition of "t". Returns the generation. */
+static int32_t hold_partition(char member[CONSUMER_MEMBER_ID_MAX + 1], uint8_t partition)
+{
+    const uint8_t held[] = {0, 0, 0, 0, 0, 1, 0, 1, 't', 0, 0, 0, 1, 0, 0, 0, partition, 0, 0, 0, 0};
+    struct kafka_sync_group_request m;
+    struct kafka_sync_group_response r;
+
+    kafka_sync_group_request_init(&m);
+    m.generation_id = join_for("g", 't', member);
+    m.group_id = kafka_string("g");
+    m.member_id = kafka_string(member);
+    m.assignments = &(struct kafka_sync_group_request_assignment){m.member_id, {held, sizeof held}};
+    m.assignments_count = 1;
+    kafka_door_ask(&k, KAFKA_API_SYNC_GROUP, 3, &m, &r);
+    assert_int_equal(r.error_code, 0);
+    return m.generation_id;
+}
+
+/* As another client on the member's host sees it. */
+static int64_t monitored(int32_t partition)
+{
+    struct kafka_door monitor;
+    int16_t error;
+
+    kafka_door_open(&monitor, &d, 1);
+    snprintf(monitor.session.peer, sizeof monitor.session.peer, "10.1.2.3:9999");
+    int64_t offset = ask_fetch(&monitor, 7, "g", partition, &error).committed_offset;
+    assert_int_equal(error, 0);
+    kafka_door_close(&monitor);
+    return offset;
+}
+
+static void a_running_group_without_commits_starts_an_added_partition_at_the_beginning_once(void **state)
+{
+    char member[CONSUMER_MEMBER_ID_MAX + 1];
+
+    subscribe("g", 't', member);
+    grow_topic(6);
+    assert_int_equal(committed("g", 4), -1); /* it does not hold it yet */
+    hold_partition(member, 4);
+    assert_int_equal(monitored(4), -1);
+    assert_int_equal(committed("g", 4), 0);
+    assert_int_equal(count_offsets("g"), 0);
+    hold_partition(member, 4);
+    assert_int_equal(committed("g", 4), -1);
+
+    assert_int_equal(ask_leave(3, "g", member), 0);
+    member[0] = '\0';
+    hold_partition(member, 5);
+    assert_int_equal(committed("g", 5), -1);
+}
+
+static void a_member_that_has_long_held_an_added_partition_does_not_go_back(void **state)
+{
+    char member[CONSUMER_MEMBER_ID_MAX + 1];
+
+    subscribe("g", 't', member);
+    grow_topic(6);
+    int32_t generation = hold_partition(member, 4);
+    for (int i = 0; i < 3; i++) {
+        door_run(&d, 50000);
+        assert_int_equal(ask_heartbeat(&k, 3, "g", member, generation), 0);
+    }
+    hold_partition(member, 4);
+    assert_int_equal(committed("g", 4), -1);
+    hold_partition(member, 5);
+    assert_int_equal(committed("g", 5), 0);
+}
+
 int main(void)
 {
 #define ONE(test) cmocka_unit_test_setup_teardown(test, open_one_node, close_nodes)
@@ -601,6 +680,8 @@ int main(void)
         ONE(a_group_starts_at_the_beginning_of_each_recreated_topic),
         ONE(only_a_group_that_commits_keeps_its_start_in_a_recreated_topic),
         ONE(a_stopped_group_lists_an_added_partition),
+        ONE(a_running_group_without_commits_starts_an_added_partition_at_the_beginning_once),
+        ONE(a_member_that_has_long_held_an_added_partition_does_not_go_back),
         ONE(only_groups_that_commit_in_a_topic_start_added_partitions_at_the_beginning),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
