@@ -59,6 +59,18 @@ static void healing_stops_at_the_limit_and_is_undone_when_the_node_returns(void 
     assert_false(healing_lacks_room());
 }
 
+/* The replicas that it has lost are dead bytes among the others, and its cleaner reads slowly. */
+static void copies_to_a_node_that_has_returned_wait_for_its_cleaner(void **state)
+{
+    begin(4, 75);
+    lose_node(LOST);
+    WRITE_UNTIL(healing_lacks_room() && !any_moves())
+    door_start(&d, LOST);
+    sim_node_disk_knobs(d.nodes[LOST - 1].machine)->call_ns = 40 * SIM_MS;
+    IDLE_UNTIL(fullest_percent() <= 82 && is_fully_replicated())
+    assert_int_equal(d.full_lines, 0);
+}
+
 static void healing_goes_on_when_retention_frees_space(void **state)
 {
     heal_what_fits();
@@ -361,6 +373,7 @@ int main(int argc, char **argv)
 {
     const struct CMUnitTest tests[] = {
         SCENE(healing_stops_at_the_limit_and_is_undone_when_the_node_returns),
+        SCENE(copies_to_a_node_that_has_returned_wait_for_its_cleaner),
         SCENE(healing_goes_on_when_retention_frees_space),
         SCENE(healing_goes_on_when_the_limit_is_raised),
         SCENE(a_move_that_waits_for_room_does_not_hold_up_healing),
