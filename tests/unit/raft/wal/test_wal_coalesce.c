@@ -299,7 +299,11 @@ static void skipped_runs_are_sorted_once_with_spare_bandwidth(void **state)
         produce(fx, light);
         assert_in_range(fx_stats(fx).disk_reads - before, 0, 1300); /* of the volume's 1,500 in that time */
     }
+    /* The light load may itself have had runs skipped, in the one or two files during which sorting took the disk. */
     uint64_t carried = fx_stats(fx).bytes_carried;
+    sim_world_run_for(fx->world, WAL_SORT_SKIPPED_MS * SIM_MS);
+    assert_in_range(fx_stats(fx).bytes_carried - carried, 0, 2 * fx->params.file_size_bytes);
+    carried = fx_stats(fx).bytes_carried;
     sim_world_run_for(fx->world, 30 * SIM_S);
     assert_int_equal(fx_stats(fx).bytes_carried, carried);
     assert_in_range(replay(fx, n), 1, n * DEFAULT_BATCH / VOLUME_RUN_BYTES);
