@@ -11,15 +11,15 @@
 struct wal;
 
 struct wal_pace {
-    struct timer timer;     /* runs while the queue waits for the next round */
-    bool is_delayed;        /* it has had to wait for that since the last flush */
-    bool shares_round;      /* another log began the round of the last flush */
-    bool has_bandwidth;     /* the logs of the disk wrote little between the last two ticks */
-    uint32_t contention;    /* rises when writes arrive during a flush, and falls when none do */
-    uint32_t small_flushes; /* rises with each small flush, and falls quickly with large ones */
-    uint64_t small_ns;      /* the average time of a small flush; 0: not known yet */
-    uint64_t begun_ns;      /* when the last flush began */
-    uint64_t disk_bytes;    /* wal_budget.flushed_bytes at the last tick */
+    struct timer timer;          /* runs while the queue waits for the next round */
+    bool is_delayed;             /* it has had to wait for that since the last flush */
+    bool shares_round;           /* another log began the round of the last flush */
+    bool has_bandwidth;          /* the logs of the disk wrote little between the last two ticks */
+    uint32_t contention;         /* rises when writes arrive during a flush, and falls when none do */
+    uint32_t small_flushes;      /* rises with each small flush, and falls quickly with large ones */
+    uint64_t small_ns;           /* the average time of a small flush; 0: not known yet */
+    uint64_t begun_ns;           /* when the last flush began */
+    uint64_t disk_bytes;         /* wal_budget.flushed_bytes at the last tick */
     uint64_t may_stall_until_ns; /* the disk has stalled, so the loop does no flush itself until then */
 };
 

@@ -1,5 +1,6 @@
-/* For LD_PRELOAD, before slow_sync.c: records the slow syncs of a node, and the slow turns of its event loops. Each is a
- * line "KIND PID BEGIN_NS END_NS" in the file $SLOW_EVENTS, with the times of CLOCK_MONOTONIC. tail_causes.py reads it. */
+/* For LD_PRELOAD, before slow_sync.c: records the slow syncs of a node, and the slow turns of its event loops. Each is
+ * a line "KIND PID BEGIN_NS END_NS" in the file $SLOW_EVENTS, with the times of CLOCK_MONOTONIC. tail_causes.py reads
+ * it. */
 #include <dlfcn.h>
 #include <errno.h>
 #include <fcntl.h>

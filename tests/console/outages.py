@@ -111,6 +111,7 @@ COMMANDS = {
     "bucket keys": "plaintext",
     "erase describe": "no round is complete",
     "erase now": "Began round|is under way",
+    "erase confirm orders": "Confirmed",
     "erase key orders none --dry-run": "orders: 0 records",
 }
 # A route, and its right answer while one node is down. Those that begin with a slash are not part of /api/v1.

@@ -50,6 +50,7 @@ NEED_BACKUP = ("backup now", "backup reset", "bucket claim", "restore", "restore
                "restore resume", "restore accept-loss")
 NEED_PROMOTED = ("mirror reverse", "mirror switchover")  # their own tests have a cluster with a copy of this one
 NEED_PROVIDER = ("login",)  # login.py has one
+NEED_NODES = ("cluster what-if",)  # it rightly fails with a single node; interop/node_loss.py has more
 ONE_NODE = {"1,2,3": "1"}  # replicas for the cluster of this test
 ONE_NODE["cluster.yaml"] = "-"
 ONE_NODE["report.tar.gz"] = "/dev/null"  # the test leaves no file behind
@@ -360,7 +361,7 @@ def command(env):
                 list(pool.map(lambda example: case(program, example), [e for e in examples if e.name not in OFFLINE]))
                 say("%s: %d commands" % (case.__name__, len(examples)))
         prepare(program)
-        examples = [e for e in examples if e.name not in NEED_BACKUP + NEED_PROMOTED + NEED_PROVIDER]
+        examples = [e for e in examples if e.name not in NEED_BACKUP + NEED_PROMOTED + NEED_PROVIDER + NEED_NODES]
         for case in (descriptors, json_answers, odd_names):
             for example in examples:
                 case(program, example)
