@@ -12,11 +12,11 @@ void cli_warn_review(const ChangeReview *review, const struct cairn_setting *set
     char plain[UNITS_NUMBER_SIZE];
 
     for (size_t i = 0; review != NULL && i < review->n_warnings; i++) {
-        cli_warn(review->warnings[i]);
+        cli_warn_on_stderr(review->warnings[i]);
     }
     for (size_t i = 0; review == NULL && i < n; i++) {
         const struct cairn_setting *s = &settings[i];
-        cli_warn(warning_of_config(s->name, units_setting(s->name, s->value, plain) ? plain : s->value));
+        cli_warn_on_stderr(warning_of_config(s->name, units_setting(s->name, s->value, plain) ? plain : s->value));
     }
 }
 
@@ -28,7 +28,7 @@ int topic_create(struct cli *cli, const struct cairn_topic_spec *spec, struct ca
     if (rv == 0) {
         const ChangeReview *review = ((const Cairn__Native__CreateTopicResponse *)answer)->review;
         cli_warn_review(review, spec->configs, spec->config_count);
-        cli_warn(review == NULL ? warning_of_replicas(spec->replication) : NULL);
+        cli_warn_on_stderr(review == NULL ? warning_of_replicas(spec->replication) : NULL);
     }
     message_free(answer);
     return rv;
