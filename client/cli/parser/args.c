@@ -99,6 +99,7 @@ static const struct {
     {"group list", 7, " topic "},
     {"topic alter", 7, " once-by partitioner refuse replication-factor window "},
     {"rebalance plan", 7, " topic "},
+    {"topic alter", 8, " group keep-order producer-wait release "},
     {"group retries", 8, " from from-group topic "},
 };
 
