@@ -280,7 +280,9 @@ void coordinator_fetch(struct coordinator *c, uint64_t now_ms, struct coordinato
         coordinator_end(c, NULL);
         return;
     }
-    if (f->all) { /* tools reset the partitions in this list, and a later start offset would undo that for the others */
+    /* Tools reset the partitions in this list, and a later start offset would undo that for the others. A report of the
+     * lag changes nothing. */
+    if (f->all && !f->unchecked) {
         group_resume_added_partitions(c, f->group);
     }
     rv = coordinator_confirm(c, &f->request);
