@@ -221,6 +221,8 @@ static enum survey_move judge_targets(const struct service *s, struct survey_par
         bool is_filled = r->adding || r == metadata_refilled_replica(out->p);
         bool is_placed = r->adding || has_learner; /* before that, a successor on another disk is in no log yet */
         bool is_blocked = (cluster_node_condition(service_cluster(s), r->node) & NODE_SHARD_BLOCKED) != 0;
+        /* A move between a node's disks also waits for the old one, whose loop may well go on. */
+        is_blocked |= (r->renew || !is_placed) && cluster_node_has_still_log(service_cluster(s), r->node);
         if (((is_filled || r->renew) && (!lives || is_blocked)) ||
             (is_filled && is_placed && cluster_log_full(service_cluster(s), r->node, out->p->group))) {
             out->target = r->node;
