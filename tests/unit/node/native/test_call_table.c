@@ -152,7 +152,8 @@ static void only_these_requests_are_never_repeated(void **state)
             (void)snprintf(found + n, sizeof found - n, " %s", row.applied != 0 ? case_names[row.applied] : row.name);
         }
     }
-    assert_string_equal(found, " AUTHENTICATE PRODUCE CREATE_TOPIC CREATE_PARTITIONS DELETE_TOPIC undelete_topic"
+    assert_string_equal(found, " AUTHENTICATE PRODUCE CREATE_TOPIC CREATE_PARTITIONS ADD_HELD_PARTITIONS"
+                               " RELEASE_PARTITIONS DELETE_TOPIC undelete_topic"
                                " purge_topic DELETE_GROUPS QUEUE_FETCH MOVE_PARTITIONS recover_with_loss FORWARD"
                                " change_restore create_or_delete_mirror CHECK_MIRROR ALTER_ACCESS"
                                " delete_from_registry");
