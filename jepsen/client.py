@@ -67,7 +67,8 @@ class Client:
         begin = 1 + 2 * int(answer[0])
         moved = [(t, int(p)) for t, p in zip(answer[1:begin:2], answer[2:begin:2])]
         words = answer[begin:]
-        return moved, [(t, int(p), int(o), int(v)) for t, p, o, v in zip(*(words[i::4] for i in range(4)))]
+        return moved, [(t, int(p), int(o), int(v.rpartition(":")[2]))
+                       for t, p, o, v in zip(*(words[i::4] for i in range(4)))]
 
     def commit(self, offsets):
         self._call("commit", *self._flat(offsets))

@@ -5,6 +5,7 @@ import subprocess
 import threading
 import time
 
+from checkers.cleanup import record_key
 from client import Client, ClientError
 from cluster import CLIENT
 from history import Keyword
@@ -25,15 +26,26 @@ HURRY_MS = 1000      # at most until an abort, although a record is not answered
 AMOUNT_MAX = 100
 PLAIN_SHARE = 0.15   # of the clients write without transactions, between those of the others
 PROBE_S = 0.2        # between two writes of the probe
+LAG_SHARE = 0.03     # of the steps begin a time without polls, in topics whose records are deleted
+LAG_S = 16           # at most
+RETAINED_BYTES = 4000
+RECORD_BYTES_MAX = 100  # alone in a batch; a transaction's marker is smaller
+RETAINED_MS = 8000
 
 # partitions: of a topic. records: of one send. members: which share of the clients is in a consumer group.
-# transactions: what the clients do in them.
+# transactions: what the clients do in them. configs: of the topics. cleanup: what these may delete (checkers/cleanup.py).
 WORKLOADS = {
     "queue": dict(partitions=4, records=1, members=0.25, life_s=CRASH_S),
     "pipelined": dict(partitions=24, records=20, members=0.25, life_s=CRASH_S),
     "group": dict(partitions=8, records=1, members=0.75, life_s=8),
     "txn": dict(partitions=4, records=1, members=0.5, life_s=CRASH_S, transactions="any"),
     "bank": dict(partitions=4, records=1, members=0.5, life_s=CRASH_S, transactions="transfer"),
+    "retention": dict(partitions=4, records=1, members=0.25, life_s=CRASH_S, transactions="any",
+                      configs={"retention.bytes": RETAINED_BYTES}, cleanup={"records": RETAINED_BYTES // RECORD_BYTES_MAX}),
+    "expiry": dict(partitions=4, records=1, members=0.25, life_s=CRASH_S,
+                   configs={"retention.ms": RETAINED_MS, "message.timestamp.type": "LogAppendTime"}, cleanup={"ms": RETAINED_MS}),
+    "compaction": dict(partitions=4, records=1, members=0.25, life_s=CRASH_S, transactions="any",
+                       configs={"cleanup.policy": "compact", "max.compaction.lag.ms": 1000}, cleanup={"keys": 5}),
 }
 # Codes of confluent-kafka and libcairn for a commit that a rebalance overtook. The member stays in the group. (No checker
 # concludes anything from a commit that failed.)
@@ -44,8 +56,10 @@ GROUPS = ("group-a", "group-b")
 class Keys:
     """A key is one partition of the topics that were created one after the other."""
 
-    def __init__(self, cluster, partitions):
-        self.cluster, self.partitions = cluster, partitions
+    def __init__(self, cluster, profile):
+        self.cluster, self.partitions = cluster, profile["partitions"]
+        self.options = ["--config=%s=%s" % item for item in profile.get("configs", {}).items()]
+        self.record_keys = profile.get("cleanup", {}).get("keys")
         self.values = itertools.count(1)
         self.written = 0
         self.topics = 0
@@ -55,7 +69,8 @@ class Keys:
         """Creates the next topic. False if the cluster does not answer now."""
         name = "q%d" % self.topics
         done = subprocess.run([self.cluster.cairn, "-b", self.cluster.bootstrap(CLIENT), "--timeout", "5s", "topic", "create",
-                               name, "--partitions", str(self.partitions), "--replication", "3"], capture_output=True, text=True)
+                               name, "--partitions", str(self.partitions), "--replication", "3", *self.options],
+                              capture_output=True, text=True)
         created = done.returncode == 0 or "exists" in done.stderr  # an earlier attempt may have created it
         self.topics += created
         return created
@@ -65,6 +80,10 @@ class Keys:
 
     def place(self, key):
         return "q%d" % (key // self.partitions), key % self.partitions
+
+    def record(self, key, value):
+        """What a client needs to send it."""
+        return *self.place(key), "%d:%d" % (record_key(value, self.record_keys), value) if self.record_keys else value
 
     def key(self, topic, partition):
         return int(topic[1:]) * self.partitions + partition
@@ -91,7 +110,9 @@ class Load:
         self.profile["life_s"] = life_s or self.profile["life_s"]
         self.kinds, self.rate = kinds, rate
         self.useful = set()  # the kinds of clients for which something succeeded
-        self.keys = Keys(cluster, self.profile["partitions"])
+        self.keys = Keys(cluster, self.profile)
+        if "cleanup" in self.profile:
+            recorder.add("topics", "info", "cleanup", self.profile["cleanup"])
         self.over = threading.Event()
         self.wants_topic = threading.Event()
         self.workers = workers + 2  # with the probe, and the one that reads everything at the end
@@ -138,6 +159,7 @@ class Worker(threading.Thread):
         self.kind = kind or self.rng.choice(load.kinds)
         self.client = Client(self.kind, load.cluster, load.build, group)
         self.next = {}  # key -> offset of the next record to poll
+        self.lags_until = None
         self.end = time.monotonic() + self.rng.expovariate(1 / load.profile["life_s"])
 
     def crash(self):
@@ -164,7 +186,7 @@ class Worker(threading.Thread):
 
     def send_steps(self, steps):
         """Returns the type of the outcome, and the steps with their offsets."""
-        results = self.client.send([(*self.load.keys.place(key), value) for _, key, value in steps])
+        results = self.client.send([self.load.keys.record(key, value) for _, key, value in steps])
         types = {type for type, _ in results}
         done = [[SEND, key, [offset, value]] for (_, key, value), (_, offset) in zip(steps, results)]
         return types.pop() if len(types) == 1 else "info", done
@@ -255,7 +277,7 @@ class Worker(threading.Thread):
                     return "ok", done, seen
                 if good and end < len(steps) and steps[end][0] == SEND:
                     _, key, value = steps[end]
-                    self.client.hurry(self.rng.randrange(HURRY_MS), (*self.load.keys.place(key), value))
+                    self.client.hurry(self.rng.randrange(HURRY_MS), self.load.keys.record(key, value))
                 self.client.end("abort")
                 self.go_back(before, done, seen)
                 state = "aborted"
@@ -372,9 +394,20 @@ class Worker(threading.Thread):
         return sorted(self.rng.sample(keys.now(), self.rng.randint(1, keys.partitions)) +
                       self.rng.sample(old, min(len(old), self.rng.randint(0, KEYS_POLLED_OLD))))
 
+    def lag(self, transactions):
+        """Only writes for a while, so that the next records to poll are deleted. A new assignment drops the prefetched ones."""
+        self.lags_until = self.lags_until or time.monotonic() + self.rng.uniform(0, LAG_S)
+        if time.monotonic() > self.lags_until:
+            self.lags_until = None
+            self.assign(sorted({*self.next, *self.load.keys.now()}))
+        elif not transactions:
+            self.send()
+
     def step(self, transactions):
         dice = self.rng.random()
-        if transactions and dice < 0.54:
+        if self.lags_until or ("cleanup" in self.load.profile and not self.group and self.rng.random() < LAG_SHARE):
+            self.lag(transactions)
+        elif transactions and dice < 0.54:
             self.transaction()
         elif dice < 0.5:
             self.send()

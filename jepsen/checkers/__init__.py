@@ -1,6 +1,6 @@
 """Judges a history: check(Facts(history)) names every anomaly. Each checker is a pure function over Facts and says in its first
 line what it finds. All take n log n time or less."""
-from . import cycles, log, order, service
+from . import cycles, deletion, log, order, service
 from .facts import Facts  # noqa: F401: for those who call check()
 
 CHECKERS = {
@@ -9,6 +9,8 @@ CHECKERS = {
     "lost-write": log.lost_write,
     "unseen": log.unseen,
     "vanished": log.vanished,
+    "deleted-early": deletion.deleted_early,
+    "undeleted": deletion.undeleted,
     "unwritten": log.unwritten,
     "G1a": log.aborted_read,
     "precommitted-read": log.precommitted_read,

@@ -5,7 +5,10 @@ because consumers may only ever get committed records; and from sends that certa
 and those of :info operations if somebody polled one of their values ("proven"). Gaps between offsets are normal
 (transaction markers stand there), so positions are counted without them.
 """
+import math
 from collections import defaultdict
+
+from .cleanup import deletable_from
 
 WRITES = ("send", "txn")
 READS = ("poll", "txn")
@@ -43,6 +46,7 @@ class Log:
         self.values = {}   # offset -> [value, ...], more than one if clients were told different things
         self.offsets = {}  # value -> [offset, ...], more than one if it is there twice
         self.position = {}  # offset -> how many known records stand before it
+        self.order = []     # the offsets, by position
 
     def add(self, offset, value):
         at = self.values.setdefault(offset, [])
@@ -53,7 +57,8 @@ class Log:
     def finish(self):
         for offsets in self.offsets.values():
             offsets.sort()
-        self.position = {offset: i for i, offset in enumerate(sorted(self.values))}
+        self.order = sorted(self.values)
+        self.position = {offset: i for i, offset in enumerate(self.order)}
 
 
 class Facts:
@@ -79,6 +84,16 @@ class Facts:
                     self.logs[key].add(offset, value)
         for log in self.logs.values():
             log.finish()
+        self.cleanup = next((op.value for op in history if op.f == "cleanup"), {})
+        self.deletable = deletable_from(self, self.cleanup) if self.cleanup else {}
+
+    def deletable_at(self, key, offset):
+        """The time from which retention or compaction may have deleted the record at this offset."""
+        return self.deletable.get(key, {}).get(self.logs[key].values[offset][0], math.inf)
+
+    def must_stay(self, key, value):
+        """True if neither retention nor compaction may have deleted this value until the end of the history."""
+        return self.deletable.get(key, {}).get(value, math.inf) > self.history[-1].time
 
     def _pair(self):
         """Finds the :invoke of each completion. An :invoke without a completion counts as :info at the end."""

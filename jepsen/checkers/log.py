@@ -32,7 +32,7 @@ def lost_write(facts):
             continue
         last, witness = max(seen)
         for value, offsets in log.offsets.items():
-            if (key, value) not in facts.polled and log.position[offsets[-1]] <= last:
+            if (key, value) not in facts.polled and log.position[offsets[-1]] <= last and facts.must_stay(key, value):
                 yield found("key %s, offset %s: value %s was written, and nobody polled it, but value %s further on" %
                             (key, offsets[-1], value, witness),
                             facts.writer[key, value], facts.polled[key, witness], key=key)
@@ -41,7 +41,7 @@ def lost_write(facts):
 def unseen(facts):
     """An acknowledged value that nobody polled, not even at the end, when every partition is read from its start."""
     for (key, value), op in facts.writer.items():
-        if op.type == "ok" and (key, value) not in facts.polled:
+        if op.type == "ok" and (key, value) not in facts.polled and facts.must_stay(key, value):
             yield found("key %s: value %s was acknowledged, and nobody ever polled it" % (key, value), op, key=key)
 
 
@@ -50,7 +50,7 @@ def vanished(facts):
     last = [op for op in facts.done if op.more.get("final")]
     found_last = {(key, value) for op in last for key, records in facts.polls.get(op.index, {}).items() for _, value in records}
     for (key, value), reader in facts.polled.items() if last else ():
-        if (key, value) not in found_last:
+        if (key, value) not in found_last and facts.must_stay(key, value):
             yield found("key %s: value %s was polled, but is gone at the end" % (key, value), reader, last[-1], key=key)
 
 
@@ -85,9 +85,9 @@ def torn(facts):
         if op.f != "txn" or op.type == "fail":
             continue
         sent = [(key, value) for key, _, value in sends(op)]
-        missing = [kv for kv in sent if kv not in facts.polled]
-        if missing and len(missing) < len(sent):
-            there = next(kv for kv in sent if kv in facts.polled)
+        missing = [kv for kv in sent if kv not in facts.polled and facts.must_stay(*kv)]
+        there = next((kv for kv in sent if kv in facts.polled), None)
+        if missing and there:
             yield found("value %s of key %s is there, but not value %s of key %s of the same transaction" %
                         (there[1], there[0], missing[0][1], missing[0][0]), op, facts.polled[there], key=missing[0][0])
 

@@ -35,9 +35,10 @@ def _poll_order(within, skips, what):
     """A checker for polled neighbours that are too far apart (@skips), or not in order."""
     def check(facts):
         for key, op_before, before, op, after in _polled_pairs(facts, within):
-            position = facts.logs[key].position
+            position, order = facts.logs[key].position, facts.logs[key].order
             step = position[after[0]] - position[before[0]]
-            if skips and step > 1:
+            if skips and step > 1 and any(facts.deletable_at(key, order[i]) > op.time
+                                          for i in range(position[before[0]] + 1, position[after[0]])):
                 yield found("key %s: after offset %s came offset %s; %d records between them were skipped" %
                             (key, before[0], after[0], step - 1), op_before, op, key=key)
             elif not skips and step < 1:

@@ -101,7 +101,8 @@ def offset_ahead(facts):
     for op in facts.done:
         for key, offset in op.value.items() if op.f == "committed" and op.type == "ok" else ():
             most, witness = tried.get((op.more.get("group"), key), Highest()).before(op.time) or (0, None)
-            if offset > most and key in facts.logs and any(most <= at < offset for at in facts.logs[key].values):
+            if offset > most and key in facts.logs and any(most <= at < offset and facts.deletable_at(key, at) > op.time
+                                                           for at in facts.logs[key].values):
                 yield found("group %s, key %s: offset %s is committed, but nobody has tried more than %s" %
                             (op.more.get("group"), key, offset, most), witness, op, key=key)
 
@@ -119,7 +120,7 @@ def group_skip(facts):
     for (group, key), (end, op) in committed.items():
         polled = seen.get((group, key), ())
         for offset in facts.logs[key].values if key in facts.logs else ():
-            if offset < end and offset not in polled:
+            if offset < end and offset not in polled and facts.deletable_at(key, offset) > op.time:
                 yield found("group %s, key %s: offset %s was never polled by a member, but offset %s is committed" %
                             (group, key, offset, end), op, key=key)
 

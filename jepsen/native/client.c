@@ -4,7 +4,7 @@
  *     client BOOTSTRAP [GROUP]
  *
  *     send TOPIC PARTITION VALUE ...
- *         sent CODE OFFSET ...            in the order of the command
+ *         sent CODE OFFSET ...            in the order of the command. A VALUE that begins with KEY: has this key.
  *     assign TOPIC PARTITION OFFSET ...   replaces the assignment
  *     patient MILLISECONDS                sends give up only after this time (not in kafka_client.py)
  *     subscribe TOPIC ...
@@ -91,6 +91,10 @@ static void send_one(char **word, struct result *result)
     struct cairn_message message = {
         .topic = word[0], .partition = atoi(word[1]), .value = word[2], .value_size = strlen(word[2]), .tag = result};
 
+    if (strchr(word[2], ':') != NULL) {
+        message.key = word[2];
+        message.key_size = strcspn(word[2], ":");
+    }
     pthread_mutex_lock(&lock);
     waiting++;
     pthread_mutex_unlock(&lock);
@@ -369,6 +373,9 @@ static int open_all(const char *bootstrap, const char *group, struct cairn_error
     cairn_options_free(tls);
     if (rv == 0) {
         rv = open_producer(NULL, DELIVERY_TIMEOUT_MS, error);
+    }
+    if (getenv("CAIRN_JEPSEN_DELETES") != NULL) {
+        cairn_options_set(options, "on_out_of_range", "earliest");
     }
     if (group != NULL) {
         cairn_options_set(options, "group_id", group);

@@ -22,7 +22,7 @@ if "CAIRN_JEPSEN_TLS_CA_FILE" in os.environ:
 
 
 def places(words):
-    """TOPIC PARTITION OFFSET ... Every log here begins at 0. With OFFSET_BEGINNING, librdkafka seems to look the offset up twice
+    """TOPIC PARTITION OFFSET ... Offset 0 leads to the first record. With OFFSET_BEGINNING, librdkafka seems to look the offset up twice
     now and then, and goes back to it after it has read on (REPORT.md)."""
     return [TopicPartition(topic, int(partition), max(int(offset), 0))
             for topic, partition, offset in zip(words[::3], words[1::3], words[2::3])]
@@ -51,7 +51,8 @@ class Client:
         for topic, partition, value in zip(words[::3], words[1::3], words[2::3]):
             results.append([REFUSED, -1])
             try:
-                self.producer.produce(topic, value, key=value, partition=int(partition), on_delivery=delivered(results[-1]))
+                self.producer.produce(topic, value, key=value.partition(":")[0], partition=int(partition),
+                                      on_delivery=delivered(results[-1]))
             except (BufferError, KafkaException):
                 pass  # it was never sent
         self.producer.flush()
@@ -67,7 +68,7 @@ class Client:
         return ["ok"]
 
     def hurry(self, milliseconds, topic, partition, value):
-        self.producer.produce(topic, value, partition=int(partition))
+        self.producer.produce(topic, value, key=value.partition(":")[0], partition=int(partition))
         self.producer.flush(int(milliseconds) / 1000)
         return ["ok"]
 
