@@ -10,6 +10,8 @@ add_test(NAME jepsen_operations_checkers COMMAND Python3::Interpreter -B ${CMAKE
 set_tests_properties(jepsen_operations_checkers PROPERTIES TIMEOUT 300 LABELS unit)
 add_test(NAME jepsen_sick_checkers COMMAND Python3::Interpreter -B ${CMAKE_CURRENT_SOURCE_DIR}/test_sick.py)
 set_tests_properties(jepsen_sick_checkers PROPERTIES TIMEOUT 300 LABELS unit)
+add_test(NAME jepsen_payments_checkers COMMAND Python3::Interpreter -B ${CMAKE_CURRENT_SOURCE_DIR}/test_payments.py)
+set_tests_properties(jepsen_payments_checkers PROPERTIES TIMEOUT 300 LABELS unit)
 add_test(NAME jepsen_hosts_usage COMMAND Python3::Interpreter -B ${CMAKE_CURRENT_SOURCE_DIR}/test_hosts.py)
 set_tests_properties(jepsen_hosts_usage PROPERTIES TIMEOUT 300 LABELS unit)
 cairn_label(heavy jepsen_checkers jepsen_hosts_usage)
