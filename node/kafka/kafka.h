@@ -105,6 +105,8 @@ struct kafka_session {
     /* See has_abandoned_member() in kafka_group_join.c. */
     bool member_was_unknown;                        /* a Heartbeat or JoinGroup has got UNKNOWN_MEMBER_ID */
     char joined_member[CONSUMER_MEMBER_ID_MAX + 1]; /* the dynamic member of the last JoinGroup; "": none */
+    /* From MEMBER_ID_REQUIRED, until a JoinGroup has another result; "": none. See earlier_member(). */
+    char offered_member[CONSUMER_MEMBER_ID_MAX + 1];
 };
 
 void kafka_session_init(struct kafka_session *session, struct service *service, const struct kafka_settings *settings,

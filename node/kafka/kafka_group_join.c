@@ -5,22 +5,88 @@
 #include "node/kafka/kafka_workarounds.h"
 #include "proto/kafka/messages/join_group.h"
 
+static void refuse(struct kafka_request *r, struct kafka_join_group_response *response)
+{
+    response->protocol_name = kafka_string(r->version >= 7 ? NULL : "");
+    response->leader = kafka_string("");
+    kafka_answer(r, response);
+}
+
+/* The id that this connection is joining with, or has joined with since @r began; or NULL. With a second id, the client
+ * would become two members. Responses leave in order, so the second member's join would wait for the first member,
+ * whose next response waits behind it, until that member's session expires. */
+static const char *earlier_member(const struct kafka_request *r)
+{
+    if (!kafka_needs(r, WORKAROUND_REPEAT_MEMBER_ID) || !r->session->member_was_unknown) {
+        return NULL;
+    }
+    if (r->session->offered_member[0] != '\0') {
+        return r->session->offered_member;
+    }
+    return r->session->joined_member[0] != '\0' ? r->session->joined_member : NULL;
+}
+
+struct second_id {
+    struct coordinator_leaver leaver;
+    const char *earlier;
+};
+
+static void withdraw_second_id_done(struct service_groups *g)
+{
+    const struct second_id *second = container_of(g->calls[0].op.u.leave.members, struct second_id, leaver);
+    struct kafka_join_group_response response;
+
+    kafka_join_group_response_init(&response);
+    response.error_code = KAFKA_ERROR_MEMBER_ID_REQUIRED;
+    response.member_id = kafka_string(second->earlier);
+    refuse(kafka_group_request(g), &response);
+}
+
+/* A rebalance would wait for the unused id. Frees @join. */
+static void withdraw_second_id(struct kafka_request *r, const struct coordinator_join *join)
+{
+    struct second_id *second = kafka_alloc(r, 1, sizeof *second);
+    const char *unused = kafka_text(r, kafka_group_string(join->member_out));
+    const char *earlier = kafka_text(r, kafka_string(earlier_member(r)));
+    const char *group = join->group;
+
+    r->cleanup(r);
+    r->cleanup = NULL;
+    struct service_groups *g = kafka_group_calls(r, 1, COORDINATOR_LEAVE);
+    if (second == NULL || unused == NULL || earlier == NULL || g == NULL || r->session->closed) {
+        kafka_drop(r);
+        return;
+    }
+    *second = (struct second_id){{.member = unused, .reason = "its connection has another id"}, earlier};
+    g->calls[0].op.u.leave.group = group;
+    g->calls[0].op.u.leave.members = &second->leaver;
+    g->calls[0].op.u.leave.n_members = 1;
+    kafka_group_ask(r, g, withdraw_second_id_done);
+}
+
 static void joined(struct service_groups *g)
 {
     struct kafka_request *r = kafka_group_request(g);
     const struct coordinator_join *join = &g->calls[0].op.u.join;
     struct kafka_join_group_response response;
 
+    if (join->request.error == ERR_MEMBER_ID_REQUIRED && earlier_member(r) != NULL) {
+        withdraw_second_id(r, join);
+        return;
+    }
     kafka_join_group_response_init(&response);
     response.error_code = kafka_group_error(join->request.error);
     response.member_id = join->member_out != NULL ? kafka_group_string(join->member_out) : kafka_string(join->member);
     if (response.error_code == KAFKA_ERROR_UNKNOWN_MEMBER_ID) {
         r->session->member_was_unknown = true;
     }
+    r->session->offered_member[0] = '\0';
+    if (response.error_code == KAFKA_ERROR_MEMBER_ID_REQUIRED) {
+        snprintf(r->session->offered_member, sizeof r->session->offered_member, "%.*s", (int)response.member_id.length,
+                 response.member_id.data);
+    }
     if (join->request.error != 0) {
-        response.protocol_name = kafka_string(r->version >= 7 ? NULL : "");
-        response.leader = kafka_string("");
-        kafka_answer(r, &response);
+        refuse(r, &response);
         return;
     }
     if (join->instance == NULL) {

@@ -409,6 +409,69 @@ static void a_member_that_its_connection_has_abandoned_is_removed(void **state)
     assert_int_equal(ask_heartbeat(&k, 3, "g", abandoned, generation), KAFKA_ERROR_UNKNOWN_MEMBER_ID);
 }
 
+static void wait_for_member_id(char member[CONSUMER_MEMBER_ID_MAX + 1])
+{
+    struct kafka_join_group_response r;
+
+    ask_join_wait(&k, 5, &r);
+    assert_int_equal(r.error_code, KAFKA_ERROR_MEMBER_ID_REQUIRED);
+    snprintf(member, CONSUMER_MEMBER_ID_MAX + 1, "%.*s", (int)r.member_id.length, r.member_id.data);
+}
+
+/* The second id is asked for together with the first one, or while the join with the first one waits. */
+static void join_twice(const char *group, bool together)
+{
+    char first[CONSUMER_MEMBER_ID_MAX + 1];
+    char second[CONSUMER_MEMBER_ID_MAX + 1];
+    struct kafka_join_group_response r;
+    uint64_t begin_ms = sim_world_wall_ms(d.world);
+
+    ask_join_send(&k, 5, group, "removed", NULL);
+    ask_join_wait(&k, 5, &r);
+    assert_int_equal(r.error_code, KAFKA_ERROR_UNKNOWN_MEMBER_ID);
+    ask_join_send(&k, 5, group, "", NULL);
+    if (together) {
+        ask_join_send(&k, 5, group, "", NULL);
+        wait_for_member_id(first);
+        wait_for_member_id(second);
+        ask_join_send(&k, 5, group, first, NULL);
+        ask_join_wait(&k, 5, &r);
+    } else {
+        wait_for_member_id(first);
+        ask_join_send(&k, 5, group, first, NULL);
+        ask_join_send(&k, 5, group, "", NULL);
+        ask_join_wait(&k, 5, &r);
+        wait_for_member_id(second);
+    }
+    assert_int_equal(r.error_code, 0);
+    ask_join_send(&k, 5, group, second, NULL);
+    ask_join_wait(&k, 5, &r);
+    assert_int_equal(r.error_code, 0);
+    assert_int_equal(ask_sync(3, group, first, r.generation_id), 0);
+    assert_string_equal(first, second);
+
+    /* A rebalance does not wait for an id that the client has never seen. */
+    ask_join_send(&k, 5, group, first, NULL);
+    ask_join_wait(&k, 5, &r);
+    assert_int_equal(r.error_code, 0);
+    assert_true(sim_world_wall_ms(d.world) - begin_ms < 5000); /* of simulated time; less than a session */
+}
+
+/* kafkajs has a fetcher for each node, and each of them joins the group when a topic has been replaced. */
+static void two_joins_at_once_become_one_member(void **state)
+{
+    char first[CONSUMER_MEMBER_ID_MAX + 1];
+    char second[CONSUMER_MEMBER_ID_MAX + 1];
+
+    ask_join_send(&k, 5, "other", "", NULL);
+    wait_for_member_id(first);
+    ask_join_send(&k, 5, "other", "", NULL);
+    wait_for_member_id(second);
+    assert_string_not_equal(first, second); /* before UNKNOWN_MEMBER_ID, as in Kafka */
+    join_twice("g", false);
+    join_twice("h", true);
+}
+
 /* A new member of @group gets partition 0 of "t" and of "u". Returns the generation. */
 static int32_t hold_both_topics(const char *group, char member[CONSUMER_MEMBER_ID_MAX + 1])
 {
@@ -676,6 +739,7 @@ int main(void)
         ONE(a_leave_gets_through_behind_a_parked_join),
         ONE(a_static_member_comes_back_under_its_instance),
         ONE(a_member_that_its_connection_has_abandoned_is_removed),
+        ONE(two_joins_at_once_become_one_member),
         ONE(a_client_may_hang_up_while_it_waits),
         ONE(a_group_starts_at_the_beginning_of_each_recreated_topic),
         ONE(only_a_group_that_commits_keeps_its_start_in_a_recreated_topic),
