@@ -232,6 +232,8 @@ class Cluster:
         self.nodes = [n for n in self.nodes if n is not node]
         self.removed += 1
         node.close()
+        for disk in node.disks:
+            os.unlink(disk.image)  # a long run removes many nodes
         return True
 
     def bootstrap(self, port):

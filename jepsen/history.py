@@ -6,6 +6,7 @@ An operation is an :invoke and one completion of the same process. :ok means tha
 did not, and :info that nobody knows. Faults have the process :nemesis. In Python, a keyword is a Keyword, which equals
 the text without the colon.
 """
+import json
 import re
 import threading
 import time
@@ -46,11 +47,18 @@ def write(value):
     return repr(value)
 
 
+def write_steps(steps):
+    """The same as write(), but fast enough for many thousand records a second. The only words in steps are :send and :poll."""
+    text = json.dumps(steps, separators=(" ", " "))
+    return text.replace('"send"', ":send").replace('"poll"', ":poll").replace('"', "").replace("null", "nil")
+
+
 def write_op(op):
+    has_steps = isinstance(op.process, int) and op.f in ("send", "poll", "txn")
     process = ":" + op.process if isinstance(op.process, str) else op.process
     more = "".join(" :%s %s" % (k.replace("_", "-"), write(v)) for k, v in op.more.items())
     return "{:index %d :time %d :process %s :type :%s :f :%s :value %s%s}" % (
-        op.index, op.time, process, op.type, op.f, write(op.value), more)
+        op.index, op.time, process, op.type, op.f, write_steps(op.value) if has_steps else write(op.value), more)
 
 
 # ---- reading ----

@@ -19,7 +19,8 @@ WRITES_PER_KEY = 1000
 KEYS_POLLED_OLD = 2  # besides those that are written now
 KEYS_ASKED = 8       # at a time, for their end offsets or committed offsets
 START_LIMIT_S = 15
-FINAL_LIMIT_S = 60
+FINAL_LIMIT_S = 60   # without progress
+FINAL_KEYS = 240     # at a time; a line to a client has a limited length
 ABORTED_SHARE = 0.2  # of the transactions end on purpose, before any of their steps
 STEPS_MAX = 4        # of a transaction
 HURRY_MS = 1000      # at most until an abort, although a record is not answered
@@ -28,15 +29,18 @@ PLAIN_SHARE = 0.15   # of the clients write without transactions, between those 
 PROBE_S = 0.2        # between two writes of the probe
 LAG_SHARE = 0.03     # of the steps begin a time without polls, in topics whose records are deleted
 LAG_S = 16           # at most
+BULK_RECORDS_PER_S = 20000  # on average; each needs about 1 kB of the runner's memory
 RETAINED_BYTES = 4000
 RECORD_BYTES_MAX = 100  # alone in a batch; a transaction's marker is smaller
 RETAINED_MS = 8000
 
 # partitions: of a topic. records: of one send. members: which share of the clients is in a consumer group.
 # transactions: what the clients do in them. configs: of the topics. cleanup: what these may delete (checkers/cleanup.py).
+# writes_per_key: until the next topic, if not WRITES_PER_KEY. bulk: large batches, few polled partitions, and at most BULK_RECORDS_PER_S.
 WORKLOADS = {
     "queue": dict(partitions=4, records=1, members=0.25, life_s=CRASH_S),
     "pipelined": dict(partitions=24, records=20, members=0.25, life_s=CRASH_S),
+    "bulk": dict(partitions=12, records=2500, members=0.25, life_s=CRASH_S, writes_per_key=20000, bulk=True),
     "group": dict(partitions=8, records=1, members=0.75, life_s=8),
     "txn": dict(partitions=4, records=1, members=0.5, life_s=CRASH_S, transactions="any"),
     "bank": dict(partitions=4, records=1, members=0.5, life_s=CRASH_S, transactions="transfer"),
@@ -60,6 +64,7 @@ class Keys:
         self.cluster, self.partitions = cluster, profile["partitions"]
         self.options = ["--config=%s=%s" % item for item in profile.get("configs", {}).items()]
         self.record_keys = profile.get("cleanup", {}).get("keys")
+        self.writes_per_key = profile.get("writes_per_key", WRITES_PER_KEY)
         self.values = itertools.count(1)
         self.written = 0
         self.topics = 0
@@ -98,7 +103,7 @@ class Keys:
         """True if it is time for the next topic."""
         with self.lock:
             self.written += records
-            return self.written > self.topics * self.partitions * WRITES_PER_KEY
+            return self.written > self.topics * self.partitions * self.writes_per_key
 
 
 class Load:
@@ -110,9 +115,11 @@ class Load:
         self.profile["life_s"] = life_s or self.profile["life_s"]
         self.kinds, self.rate = kinds, rate
         self.useful = set()  # the kinds of clients for which something succeeded
+        self.polled = {}     # each (offset, value) once, however often it is polled: a long history must fit into memory
         self.keys = Keys(cluster, self.profile)
         if "cleanup" in self.profile:
             recorder.add("topics", "info", "cleanup", self.profile["cleanup"])
+        self.began = time.monotonic()
         self.over = threading.Event()
         self.wants_topic = threading.Event()
         self.workers = workers + 2  # with the probe, and the one that reads everything at the end
@@ -125,6 +132,9 @@ class Load:
         self.threads[-1].has_written.wait(START_LIMIT_S)
         self.cluster.note_health(written=True)
         threading.Thread(target=self._create_topics, daemon=True).start()
+
+    def has_written_enough(self):
+        return "bulk" in self.profile and self.keys.written > BULK_RECORDS_PER_S * (time.monotonic() - self.began)
 
     def _create_topics(self):
         while not self.over.is_set():
@@ -197,7 +207,8 @@ class Worker(threading.Thread):
         moved, records = self.client.poll(POLL_MS)
         found = {}
         for topic, partition, offset, value in records:
-            found.setdefault(keys.key(topic, partition), []).append([offset, value])
+            pair = offset, value
+            found.setdefault(keys.key(topic, partition), []).append(self.load.polled.setdefault(pair, pair))
         gone = sorted({keys.key(*place) for place in moved})
         for key in gone:
             self.next.pop(key, None)
@@ -390,6 +401,8 @@ class Worker(threading.Thread):
 
     def some_keys(self):
         keys = self.load.keys
+        if "bulk" in self.load.profile:
+            return [self.rng.choice(keys.now())]
         old = [key for key in keys.all() if key not in keys.now()]
         return sorted(self.rng.sample(keys.now(), self.rng.randint(1, keys.partitions)) +
                       self.rng.sample(old, min(len(old), self.rng.randint(0, KEYS_POLLED_OLD))))
@@ -409,7 +422,7 @@ class Worker(threading.Thread):
             self.lag(transactions)
         elif transactions and dice < 0.54:
             self.transaction()
-        elif dice < 0.5:
+        elif dice < 0.5 and not self.load.has_written_enough():
             self.send()
         elif dice < 0.54 and (self.kind == "cairn" or "transactions" not in self.load.profile):  # else: the stable offset
             self.ask("end-offsets", self.client.ends)
@@ -428,26 +441,32 @@ class Worker(threading.Thread):
     # ---- the end ----
 
     def read_all(self):
-        """Sends a last record to every partition, and polls all from the first record to this one. The end offset does not
+        """Returns the keys that it could not finish."""
+        keys = self.load.keys.all()
+        return [key for at in range(0, len(keys), FINAL_KEYS) for key in self.read_to_end(keys[at:at + FINAL_KEYS])]
+
+    def read_to_end(self, keys):
+        """Sends a last record to each of @keys, and polls all from the first record to this one. The end offset does not
         tell where to stop, because the end of a transaction needs an offset, too. Returns the keys that it could not finish."""
-        keys = self.load.keys
         deadline = Deadline(FINAL_LIMIT_S)
-        last, left = {}, {}
+        last, left, furthest = {}, {}, 0
         while not deadline.passed():
             self.open()
             self.more = {"final": True}
-            last = last or self.send(keys.all())
+            last = last or self.send(keys)
             left = last
-            if last and self.assign(keys.all()):
+            if last and self.assign(keys):
                 while self.client is not None and not deadline.passed():
                     left = {key: offset for key, offset in left.items() if self.next.get(key, 0) <= offset}
                     if not left:
                         self.crash()
                         return left
                     self.poll()
+                    if sum(self.next.values()) > furthest:
+                        furthest, deadline = sum(self.next.values()), Deadline(FINAL_LIMIT_S)
             elif self.client is not None:
                 self.crash()
-        return left or {"every key": None}
+        return left or keys
 
 
 class Probe(Worker):

@@ -33,7 +33,7 @@
 
 #include <cairn/cairn.h>
 
-#define WORDS_MAX 4096
+#define WORDS_MAX 16384
 #define TIMEOUT_MS 5000
 #define TRANSACTION_MS 15000 /* for each of its calls */
 #define DELIVERY_TIMEOUT_MS "8000"

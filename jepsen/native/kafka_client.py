@@ -12,6 +12,7 @@ TIMEOUT_S = 5
 TRANSACTION_S = 15    # for each of its calls
 TRANSACTION_MS = 10000  # after this time, the cluster aborts it
 RECORDS_MAX = 500
+BULK = "CAIRN_JEPSEN_BULK" in os.environ  # larger batches and polls
 COMMON = {"reconnect.backoff.ms": 50, "reconnect.backoff.max.ms": 500, "socket.timeout.ms": 3000,
           "socket.connection.setup.timeout.ms": 1000, "topic.metadata.refresh.interval.ms": 5000, "log_level": 2,
           "retry.backoff.ms": 50}
@@ -33,6 +34,8 @@ class Client:
         common = dict(COMMON, **{"bootstrap.servers": bootstrap})
         self.config = dict(common, **{
             "enable.idempotence": True, "message.timeout.ms": 8000, "linger.ms": 0, "batch.num.messages": 4})
+        if BULK:
+            self.config.update({"linger.ms": 20, "batch.num.messages": 1000})
         self.producer = Producer(self.config)
         self.consumer = Consumer(dict(common, **{
             "group.id": group or "alone-%d" % os.getpid(), "enable.auto.commit": False, "auto.offset.reset": "earliest",
@@ -99,7 +102,7 @@ class Client:
 
     def poll(self, milliseconds):
         first = self.consumer.poll(int(milliseconds) / 1000)
-        records = [first, *self.consumer.consume(RECORDS_MAX, 0)] if first is not None else []
+        records = [first, *self.consumer.consume(10 * RECORDS_MAX if BULK else RECORDS_MAX, 0)] if first is not None else []
         moved, self.moved = self.moved, []
         return ["polled", len(moved), *(word for p in moved for word in (p.topic, p.partition)),
                 *(word for r in records if not r.error()

@@ -18,6 +18,7 @@ EXEMPT = {  # FILE:FUNCTION
     "*/programs/* tests/interop/record/*": "clients and servers, which run without this folder",
     "jepsen/sick.py:watch jepsen/workload.py:live jepsen/operations/__init__.py:run": "they run for a fixed time",
     "*/limits.py:deaf_readers */small_container.py:overload */keycloak.py:across_expiries": "the same",
+    "jepsen/run:watch": "the same",
     "jepsen/operations/observe.py:repair */handshakes.py:storm": "the interval between two attempts",
 }
 

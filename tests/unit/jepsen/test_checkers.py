@@ -89,6 +89,7 @@ class Checkers(unittest.TestCase):
     def test_writes_what_it_reads(self):
         for _, ops in cases():
             for op in ops:
+                self.assertIn(":value " + history.write(op.value), history.write_op(op))
                 self.assertEqual(history.write_op(op), history.write_op(history.read_op(history.write_op(op))))
 
 
