@@ -31,6 +31,28 @@ add_test(NAME jepsen_restore
 set_tests_properties(jepsen_restore PROPERTIES LABELS "jepsen;slow;full" TIMEOUT 1800 SKIP_RETURN_CODE 77)
 set_tests_properties(jepsen_run jepsen_io_threads jepsen_standby jepsen_restore PROPERTIES PROCESSORS 2)
 
+# Features under faults. Each test is named jepsen_NAME, and gets the other arguments.
+function(jepsen_full_test name timeout)
+    add_test(NAME jepsen_${name}
+             COMMAND Python3::Interpreter -B ${CMAKE_CURRENT_SOURCE_DIR}/run --build-dir ${CMAKE_BINARY_DIR} --seed 1
+                     --out ${CMAKE_BINARY_DIR}/jepsen/runs/${name} --allow unavailable ${ARGN})
+    set_tests_properties(jepsen_${name} PROPERTIES LABELS "jepsen;slow;full" TIMEOUT ${timeout} SKIP_RETURN_CODE 77 PROCESSORS 2)
+endfunction()
+jepsen_full_test(txn_disks 900 --workload txn --faults full,power,clock --seconds 120)
+jepsen_full_test(bank_disks 900 --workload bank --faults full,power,clock --seconds 120)
+jepsen_full_test(retention 900 --workload retention --faults all --seconds 120)
+jepsen_full_test(expiry 900 --workload expiry --faults all --seconds 120)
+jepsen_full_test(compaction 900 --workload compaction --faults all --seconds 120)
+jepsen_full_test(worker 900 --workload worker --faults all --seconds 120)
+jepsen_full_test(worker_restarts 900 --workload worker --faults restart --seconds 60)
+jepsen_full_test(grow 1200 --workload grow --faults all --seconds 120)
+jepsen_full_test(hour 5400 --workload bank --faults all --seconds 3600)
+if(NOT CAIRN_SANITIZE)
+    jepsen_full_test(heal 1800 --workload heal --faults all --targets one,leader,metadata --seconds 120)
+    jepsen_full_test(bulk 900 --workload bulk --faults kill,pause --targets one,leader --seconds 60 --clients 12 --min-records 10000)
+    set_tests_properties(jepsen_bulk PROPERTIES RUN_SERIAL ON)
+endif()
+
 # Kafka clients during an operator's work. Compiling franz-go takes two CPU minutes, so only the full test has it.
 if(NOT CAIRN_SANITIZE)
     set(operations Python3::Interpreter -B ${CMAKE_CURRENT_SOURCE_DIR}/run --build-dir ${CMAKE_BINARY_DIR} --workload operations
