@@ -11,6 +11,7 @@
 #include "node/kafka/kafka_workarounds.h"
 #include "node/service/consumer/service_group.h"
 #include "node/service/health/listener_usage.h"
+#include "node/service/hold/stale_counts.h"
 #include "proto/kafka/messages/metadata.h"
 
 /* longest wait for current metadata: a topic may have been created a moment ago on another node */
@@ -35,6 +36,7 @@ struct state {
     uint64_t since_ns;  /* the leaders that the answer names were running at this time */
     int32_t topic;      /* the first one that may have a partition without a leader, */
     uint32_t partition; /* and that partition */
+    bool has_awaited_counts;
 };
 
 /* ---- the answer -------------------------------------------------------------------------------------------------- */
@@ -227,6 +229,22 @@ static int16_t why_missing(const struct state *s, int32_t i)
     return s->read.error != 0 ? KAFKA_ERROR_LEADER_NOT_AVAILABLE : KAFKA_ERROR_UNKNOWN_TOPIC_OR_PARTITION;
 }
 
+/* Whether the response should have LEADER_NOT_AVAILABLE in place of partitions whose count may be stale, and of which
+ * none has a leader. Producers then keep their count, or wait for another node's. Only a client that allows automatic
+ * creation expects this error for a whole topic. Others, such as Kafka Streams, could take the topic for deleted. */
+static bool withholds_partitions(const struct state *s, const struct metadata_topic *t)
+{
+    if (!s->m.allow_auto_topic_creation || !stale_counts_are_possible(service_stale_counts(s->r->service))) {
+        return false;
+    }
+    for (uint32_t i = 0; i < t->n_partitions; i++) {
+        if (kafka_leader_of(s->r, &t->partitions[i], NULL) != 0) {
+            return false;
+        }
+    }
+    return true;
+}
+
 static bool fill_asked_topics(struct state *s, struct kafka_metadata_response *response)
 {
     int32_t n = s->m.topics_count;
@@ -240,7 +258,11 @@ static bool fill_asked_topics(struct state *s, struct kafka_metadata_response *r
         const struct metadata_topic *t = find(s->r, &s->m.topics[i]);
         bool refused = is_refused(s->r, &s->m.topics[i]);
         kafka_metadata_response_topic_init(out);
-        if (t != NULL && !fill_topic(s, t, out)) {
+        if (t != NULL && withholds_partitions(s, t)) {
+            out->error_code = KAFKA_ERROR_LEADER_NOT_AVAILABLE;
+            out->name = kafka_string(t->name);
+            out->topic_id = t->id;
+        } else if (t != NULL && !fill_topic(s, t, out)) {
             return false;
         }
         if (t != NULL) {
@@ -307,6 +329,33 @@ static void answer(struct state *s)
     kafka_answer(r, &response);
 }
 
+/* ---- after this node was frozen or cut off ---- */
+
+static void await_leaders(struct service_wait *wait, int error);
+
+static bool counts_are_settled(struct service *service, struct service_wait *wait)
+{
+    return !stale_counts_must_wait(service_stale_counts(service));
+}
+
+/* This is the last step, because the node may have come back during an earlier one. */
+static void await_counts(struct state *s)
+{
+    bool has_topics = wants_all(s) || s->m.topics_count > 0;
+
+    if (!counts_are_settled(s->r->service, &s->leaders) && has_topics && !s->has_awaited_counts) {
+        s->has_awaited_counts = true;
+        s->topic = 0;
+        s->partition = 0;
+        s->leaders.holds = counts_are_settled;
+        s->leaders.done = await_leaders;
+        if (service_await(s->r->service, &s->leaders, STALE_COUNTS_WAIT_MS)) {
+            return;
+        }
+    }
+    answer(s);
+}
+
 /* ---- partitions without a leader ----------------------------------------------------------------------------------- */
 
 /* The topics are found again each time, because they can be deleted meanwhile. */
@@ -327,7 +376,7 @@ static bool have_leaders(struct service *service, struct service_wait *wait)
 static void leaders_known(struct service_wait *wait, int error)
 {
     (void)error; /* the answer then says which partitions have none */
-    answer(container_of(wait, struct state, leaders));
+    await_counts(container_of(wait, struct state, leaders));
 }
 
 static void stop_waiting(struct kafka_request *r)
@@ -344,7 +393,7 @@ static void await_leaders(struct service_wait *wait, int error)
     s->leaders.done = leaders_known;
     if (have_leaders(s->r->service, &s->leaders) ||
         !service_await(s->r->service, &s->leaders, SERVICE_LEADER_TIMEOUT_MS)) {
-        answer(s);
+        await_counts(s);
     }
 }
 

@@ -186,6 +186,25 @@ def run(prepare, flags, cluster, folder):
     check(any(reordered.values()) != bool(flags), "keys were reordered" if flags else "the test finds no reordering")
 
 
+def frozen_node(cluster, folder):
+    """A node misses the addition, and then wakes up. Debian's librdkafka would go back to a smaller count."""
+    clients.Confluent2().prepare()
+    sys.path.append(clients.Confluent2.home)
+    producer = ["/usr/bin/python3", PROGRAMS / "producer.py", "librdkafka", cluster.kafka_bootstrap()]
+    with contextlib.ExitStack() as stack:
+        scene = Scene(cluster, stack, folder, producer, {})
+        scene.await_records(["slow", "fast", "worker"], KEYS)
+        node = cluster.nodes[scene.cairn.json("topic describe orders")["partitions"][0]["leader"]]
+        scene.cairn.bootstrap = ",".join(other.address for other in cluster.nodes.values() if other is not node)
+        node.stop()
+        scene.cairn.until(f"topic alter orders --partitions 4 {VARIANTS['']} -g slow -g fast -g charging")
+        wait_until("the producers switch", lambda: scene.hold()["held_records"] > KEYS, SWITCH_LIMIT_S, 0.5)
+        node.cont()
+        wait_until("the hold ends", lambda: scene.hold() is None, LIMIT_S, 0.5)
+        reordered = scene.finish()
+    check(not any(reordered.values()), f"keys were reordered: {reordered}")
+
+
 def commands(cluster, _folder):
     """What the command refuses, previews and describes. The producer passes for Sarama by its client id."""
     clients.Confluent2().prepare()
@@ -282,4 +301,4 @@ if __name__ == "__main__":
         name + suffix: functools.partial(run, LIBRARIES[name], VARIANTS[suffix])
         for name, suffix in itertools.product(LIBRARIES, VARIANTS)
     }
-    sys.exit(main(__doc__, {"commands": commands, **TESTS}))
+    sys.exit(main(__doc__, {"commands": commands, "frozen-node": frozen_node, **TESTS}))

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "node/service/hold/hold_internal.h"
+#include "node/service/hold/stale_counts.h"
 #include "node/service/service_client.h"
 #include "node/service/service_rights.h"
 #include "node/service/service_view.h"
@@ -26,6 +27,7 @@ struct hold_feature {
     uint64_t revision;
     struct known_hold *holds;
     uint32_t n;
+    struct stale_counts stale_counts;
 };
 
 /* ---- the table ---- */
@@ -61,13 +63,23 @@ const struct metadata_topic *service_next_held_topic(const struct service *s, ui
 int service_init_holds(struct service *s)
 {
     s->holds = calloc(1, sizeof *s->holds);
-    return s->holds != NULL ? 0 : ERR_NOMEM;
+    if (s->holds == NULL) {
+        return ERR_NOMEM;
+    }
+    s->holds->stale_counts.service = s;
+    return 0;
+}
+
+struct stale_counts *service_stale_counts(const struct service *s)
+{
+    return &s->holds->stale_counts;
 }
 
 void service_holds_tick(struct service *s)
 {
     struct hold_feature *f = s->holds;
 
+    stale_counts_tick(&f->stale_counts);
     if (!service_is_formed(s) || f->revision == metadata_fsm_revision(service_metadata(s))) {
         return;
     }

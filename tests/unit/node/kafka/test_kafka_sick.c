@@ -49,8 +49,8 @@ static void stop_metadata(void)
     assert_int_equal(door_create_topic(&d, long_name, 1, 3, &id), 0);
 }
 
-/* @name NULL: all topics. False: there was no answer. */
-static bool ask_metadata(const char *name, struct kafka_metadata_response *r)
+/* @name NULL: all topics. By default, producers allow automatic creation. */
+static void send_metadata(const char *name, bool allows_creation)
 {
     struct kafka_metadata_request m;
     struct kafka_metadata_request_topic t;
@@ -60,7 +60,14 @@ static bool ask_metadata(const char *name, struct kafka_metadata_response *r)
     t.name = kafka_string(name);
     m.topics = &t;
     m.topics_count = name != NULL ? 1 : -1;
+    m.allow_auto_topic_creation = allows_creation;
     kafka_door_send(&k, KAFKA_API_METADATA, 12, &m);
+}
+
+/* False: there was no answer. */
+static bool ask_metadata(const char *name, struct kafka_metadata_response *r)
+{
+    send_metadata(name, true);
     return kafka_door_wait(&k, KAFKA_API_METADATA, 12, r, ANSWER_MS);
 }
 
@@ -132,6 +139,10 @@ static void a_cut_off_node_lists_all_brokers_and_sends_clients_away(void **state
     assert_false(greets_as_sick(SICK % 3 + 1));
     kafka_door_open(&k, &d, SICK);
     assert_true(ask_metadata("t", &r));
+    assert_int_equal(r.brokers_count, 3);
+    assert_int_equal(r.topics[0].error_code, KAFKA_ERROR_LEADER_NOT_AVAILABLE);
+    send_metadata("t", false);
+    assert_true(kafka_door_wait(&k, KAFKA_API_METADATA, 12, &r, ANSWER_MS));
     assert_int_equal(r.brokers_count, 3);
     assert_int_equal(r.topics[0].partitions[0].leader_id, -1);
     assert_false(k.ended); /* the connection is new */
@@ -245,6 +256,116 @@ static void a_partition_that_needs_a_sick_node_refuses_batches_at_once(void **st
     door_close(&d);
 }
 
+/* ---- partitions that are added while a node is absent ---- */
+
+#define AT_ONCE_MS 300 /* a response waits 150 ms for missing leaders */
+#define WITHHELD 0
+
+static void double_partitions(void)
+{
+    Cairn__Native__CreatePartitionsRequest m = CAIRN__NATIVE__CREATE_PARTITIONS_REQUEST__INIT;
+    struct door_conn *c = door_connect_admin(&d, 1);
+
+    door_run(&d, 6000);
+    m.name = (char[]){"t"};
+    m.partitions = 6;
+    assert_int_equal(access_call(c, CALL_CREATE_PARTITIONS, &m.base), 0);
+    door_disconnect(c);
+}
+
+static int32_t received_count(uint64_t limit_ms)
+{
+    struct kafka_metadata_response r;
+
+    assert_true(kafka_door_wait(&k, KAFKA_API_METADATA, 12, &r, limit_ms));
+    assert_int_equal(r.topics[0].error_code, r.topics[0].partitions_count == 0 ? KAFKA_ERROR_LEADER_NOT_AVAILABLE : 0);
+    return r.topics[0].partitions_count;
+}
+
+static int32_t count_for_new_producer(uint64_t limit_ms)
+{
+    kafka_door_open(&k, &d, SICK);
+    send_metadata("t", true);
+    int32_t count = received_count(limit_ms);
+
+    kafka_door_close(&k);
+    return count;
+}
+
+static void a_node_that_was_frozen_tells_the_new_count(void **state)
+{
+    open_cluster();
+    kafka_door_open(&k, &d, SICK);
+    door_run(&d, 100);
+    sim_node_pause(d.nodes[SICK - 1].machine);
+    double_partitions();
+    block_peers(true); /* so that it cannot catch up before it reads the request */
+    sim_node_resume(d.nodes[SICK - 1].machine);
+    send_metadata("t", true);
+    door_run(&d, 500);
+    block_peers(false);
+    assert_int_equal(received_count(ANSWER_MS), 6);
+    kafka_door_close(&k);
+    door_close(&d);
+}
+
+static bool has_opened(void *data)
+{
+    return d.nodes[SICK - 1].node != NULL;
+}
+
+static void a_node_that_restarts_tells_the_new_count(void **state)
+{
+    open_cluster();
+    door_kill(&d, SICK);
+    double_partitions();
+    door_start(&d, SICK);
+    assert_true(door_until(&d, has_opened, NULL, 5000));
+    assert_int_equal(count_for_new_producer(5000), 6);
+    door_close(&d);
+}
+
+static void a_cut_off_node_never_tells_producers_the_old_count(void **state)
+{
+    int32_t count = WITHHELD;
+
+    open_cluster();
+    block_peers(true);
+    double_partitions();
+    assert_int_equal(count_for_new_producer(AT_ONCE_MS), WITHHELD);
+    block_peers(false);
+    for (int i = 0; i < 200 && count == WITHHELD; i++) {
+        count = count_for_new_producer(ANSWER_MS + AT_ONCE_MS);
+    }
+    assert_int_equal(count, 6);
+    door_close(&d);
+}
+
+static void a_stall_delays_responses_only_once(void **state)
+{
+    open_cluster();
+    sim_node_pause(d.nodes[SICK - 1].machine);
+    block_peers(true);
+    door_run(&d, 6000);
+    sim_node_resume(d.nodes[SICK - 1].machine);
+    assert_int_equal(count_for_new_producer(ANSWER_MS + AT_ONCE_MS), WITHHELD);
+    assert_int_equal(count_for_new_producer(AT_ONCE_MS), WITHHELD);
+    door_close(&d);
+}
+
+/* Nobody can add partitions then. A Java producer that has a count goes on buffering records. */
+static void the_last_running_node_tells_its_count(void **state)
+{
+    open_cluster();
+    door_kill(&d, 1);
+    door_kill(&d, 2);
+    for (int i = 0; i < 20; i++) {
+        door_run(&d, 1000);
+        assert_int_equal(count_for_new_producer(AT_ONCE_MS), 3);
+    }
+    door_close(&d);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -253,6 +374,11 @@ int main(void)
         cmocka_unit_test(a_node_that_lacks_a_topic_does_not_list_all_topics),
         cmocka_unit_test(a_partition_that_needs_a_sick_node_refuses_batches_at_once),
         cmocka_unit_test(a_node_that_lacks_a_user_is_fenced_until_it_has_it),
+        cmocka_unit_test(a_node_that_was_frozen_tells_the_new_count),
+        cmocka_unit_test(a_node_that_restarts_tells_the_new_count),
+        cmocka_unit_test(a_cut_off_node_never_tells_producers_the_old_count),
+        cmocka_unit_test(a_stall_delays_responses_only_once),
+        cmocka_unit_test(the_last_running_node_tells_its_count),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
