@@ -7,9 +7,12 @@
 
 #include "proto/base/mutant.h"
 #include "raft/wal/wal_internal.h"
+#include "raft/wal/wal_purge.h"
 
 #define RECOPIES_MAX 4
 #define RECOPY_DOUBLINGS_MAX 16U /* of the pause before each further copy */
+#define WANTED_LIVE_PERCENT 97   /* WAL_CLEAN_LIVE_FULL after wal_make_room() */
+#define WANTED_MS 5000
 
 /* ---- choosing files ---------------------------------------------------------------------------------------------- */
 
@@ -30,10 +33,10 @@ static unsigned percent_worth(const struct wal_space *space)
     return space->own_dead_bytes > space->own_bytes / 100 * WAL_CLEAN_DEAD ? WAL_CLEAN_LIVE : 0;
 }
 
-/* The cleaner has written most of @file, and little of that has died. */
-static bool is_fresh_copy(const struct wal_file *file)
+/* The cleaner has written most of @file, and too little of that has died for the limit @live_percent. */
+static bool is_fresh_copy(const struct wal_file *file, unsigned live_percent)
 {
-    uint64_t least_gain_bytes = file->size / 100 * (100 - WAL_CLEAN_LIVE_FULL);
+    uint64_t least_gain_bytes = file->size / 100 * (100 - live_percent);
 
     return file->carried_bytes > file->size / 2 &&
            file->carried_bytes + file->other_bytes < file->live_bytes + least_gain_bytes;
@@ -43,7 +46,7 @@ static bool is_fresh_copy(const struct wal_file *file)
  * entry. The cleaner would copy such a file for ever, while producers wait for it. */
 static bool cannot_shrink(const struct wal_file *file)
 {
-    return file->recopies >= RECOPIES_MAX && is_fresh_copy(file);
+    return file->recopies >= RECOPIES_MAX && is_fresh_copy(file, WAL_CLEAN_LIVE_FULL);
 }
 
 /* The padding differs from copy to copy, so a full log keeps trying. Its producers are refused, and do not wait. */
@@ -105,7 +108,7 @@ static bool may_carry(const struct wal_file *file, uint64_t now_ms)
 static void take(struct wal *wal, struct wal_file *file)
 {
     file->carrying = true;
-    file->recopies = is_fresh_copy(file) ? file->recopies + 1 : 0;
+    file->recopies = is_fresh_copy(file, WAL_CLEAN_LIVE_FULL) ? file->recopies + 1 : 0;
     wal->carry.file_min = !wal->carry.active || file->sequence < wal->carry.file_min ? file->sequence
                                                                                      : wal->carry.file_min;
     wal->carry.file_max = !wal->carry.active || file->sequence > wal->carry.file_max ? file->sequence
@@ -132,6 +135,54 @@ static void choose_emptiest(struct wal *wal, const struct wal_space *space, uint
         }
         bytes += best->live_bytes;
         take(wal, best);
+    }
+}
+
+void wal_make_room(struct wal *wal, uint64_t used_bytes)
+{
+    uint64_t now_ms = env_now_ms(wal->env);
+
+    if (now_ms >= wal->purge.wanted_until_ms) {
+        wal->carry_due = true;
+        env_wake(wal->env);
+    }
+    wal->purge.wanted_used_bytes = used_bytes;
+    wal->purge.wanted_until_ms = now_ms + WANTED_MS;
+}
+
+/* Each carries one file while the one before is not dropped yet. */
+uint64_t wal_cleaners_room_bytes(const struct wal *wal)
+{
+    return 2 * wal->params.file_size_bytes * wal->params.budget->n_logs;
+}
+
+/* These files free little, so their copies must not make the log full. */
+static void choose_for_room(struct wal *wal, const struct wal_space *space, uint64_t now_ms)
+{
+    uint64_t bytes = 0;
+
+    if (now_ms >= wal->purge.wanted_until_ms || space->used_bytes <= wal->purge.wanted_used_bytes) {
+        return;
+    }
+    for (uint32_t n = 0; n < WAL_CARRY_FILES_MAX; n++) {
+        struct wal_file *best = NULL;
+        for (uint32_t s = 0; s < wal->n_slots; s++) {
+            struct wal_file *file = wal->slots[s];
+            if (may_carry(file, now_ms) && file->live_bytes * 100 <= file->size * WANTED_LIVE_PERCENT &&
+                !is_fresh_copy(file, WANTED_LIVE_PERCENT) && (best == NULL || file->live_bytes < best->live_bytes)) {
+                best = file;
+            }
+        }
+        if (best == NULL) {
+            return;
+        }
+        bytes += best->live_bytes;
+        if (space->used_bytes + (bytes * wal->params.budget->n_logs) > space->limit_bytes ||
+            (n > 0 && bytes > batch_bytes(wal, space))) {
+            return;
+        }
+        take(wal, best);
+        wal->purge.wanted_until_ms = now_ms + WANTED_MS;
     }
 }
 
@@ -254,6 +305,9 @@ static void choose(struct wal *wal)
     }
     if (!wal->carry.active) {
         choose_purged(wal);
+    }
+    if (!wal->carry.active) {
+        choose_for_room(wal, &space, now_ms);
     }
     if (!wal->carry.active && !wal->purge.defers_cleaning && may_sort(wal)) {
         choose_scattered(wal, &space, now_ms);

@@ -295,6 +295,8 @@ struct wal_purging {
     uint64_t watch;   /* counts the calls of wal_purge_watch() */
     bool defers_cleaning; /* these two: wal_purge_expect() */
     bool avoids_reuse;
+    uint64_t wanted_used_bytes; /* these two: wal_make_room() */
+    uint64_t wanted_until_ms;
     uint64_t end_ms;  /* when they should be gone; 0: the owner has not said it since the start */
     uint64_t file_ms; /* when the cleaner last took one */
     uint64_t step_ms; /* when its last step began; 0: the pause after it has begun too */

@@ -25,6 +25,11 @@ void wal_purge_watch(struct wal *wal);
 void wal_purge_note_clean(struct wal *wal, uint64_t group, bool is_clean);
 /* Keep old bytes out of new files, unless space is short: do not carry entries, or do not recycle files. */
 void wal_purge_expect(struct wal *wal, bool defers_cleaning, bool avoids_reuse);
+/* A rewritten group leaves a few dead bytes in every file. From now on the cleaner takes such files too, until at most
+ * @used_bytes of the budget are used, or it has found none for a few seconds. */
+void wal_make_room(struct wal *wal, uint64_t used_bytes);
+/* What the cleaners of the budget may write before they have freed anything, when space is short. */
+uint64_t wal_cleaners_room_bytes(const struct wal *wal);
 
 /* Replace the files for @round within about @within_ms; 0: as fast as appends allow. An older round is finished first,
  * so call it until status->done has reached @round, also after a start. */

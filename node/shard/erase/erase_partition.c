@@ -7,9 +7,9 @@
 #include "node/fsm/partition/erasure.h"
 #include "node/fsm/partition/partition_tier.h"
 #include "node/fsm/queue/queue.h"
-#include "node/shard/log_space.h"
 #include "node/shard/once/once.h"
 #include "node/shard/partition/partition_internal.h"
+#include "node/shard/partition/pass_room.h"
 #include "proto/base/mutant.h"
 #include "raft/group/snapshot/cut.h"
 #include "raft/wal/wal.h"
@@ -73,21 +73,6 @@ struct entry *erase_partition_command(struct partition *p, const struct erase_ro
 
 /* ---- becoming clean ---------------------------------------------------------------------------------------------- */
 
-/* Above WAL_LEVEL_CLEAN, the cleaner is already doing what it can. To count on the bytes that are still dead would make
- * the log refuse records, unless it does so anyway. */
-static bool has_room_to_copy(const struct partition *p, int64_t end)
-{
-    struct wal_space space;
-
-    wal_space(p->replica.shard->wal, &space);
-    uint64_t needed_bytes = space.used_bytes + (uint64_t)compactor_copy_bytes(p, end);
-    if (log_space_is_below(p->replica.shard, WAL_LEVEL_CLEAN) || space.used_bytes > space.limit_bytes ||
-        MUTANT(ERASE_TAKES_PRODUCERS_ROOM)) {
-        needed_bytes -= space.dead_bytes;
-    }
-    return needed_bytes <= space.limit_bytes + space.kept_bytes;
-}
-
 /* A pass that was only disturbed, or could not begin, does not wait for the partition's next checks. */
 static enum erase_reason await_pass(struct partition *p)
 {
@@ -104,7 +89,7 @@ static enum erase_reason await_pass(struct partition *p)
     return p->compaction_error == 0 || p->compaction_error == ERR_BUSY ? ERASE_COPYING : ERASE_COPY_FAILED;
 }
 
-/* Ask for a pass whose extract reaches the offset @end. Room is kept for it only if producers still have some then. */
+/* Ask for a pass whose extract reaches the offset @end. The compactor checks the room again when its turn comes. */
 static enum erase_reason copy(struct partition *p, int64_t end)
 {
     if (end > partition_fsm_last_stable(p->fsm) && end > p->index.extract.end && !MUTANT(ERASE_PASSES_STABLE)) {
@@ -114,8 +99,9 @@ static enum erase_reason copy(struct partition *p, int64_t end)
         shard_partitions(p->replica.shard)->compactor.partition != p) {
         return ERASE_COPYING; /* the last pass counts only once its head is durable, and may then be enough */
     }
-    if (p->plain_end == 0 && !has_room_to_copy(p, end)) {
-        return ERASE_FULL;
+    int rv = p->plain_end == 0 ? pass_room_request(p, end) : 0;
+    if (rv != 0) {
+        return rv == ERR_BUSY ? ERASE_COPYING : ERASE_FULL;
     }
     p->plain_end = MAX(p->plain_end, end);
     return await_pass(p);
@@ -269,15 +255,15 @@ void erase_fit_run(struct shard *shard, struct shard_op *op)
     uint64_t limit_bytes = space.limit_bytes + space.kept_bytes;
     for (size_t i = 0; i < fit->n_groups && !fit->never_fits; i++) {
         const struct partition *p = partition_find(shard, fit->groups[i]);
-        if (p == NULL || has_room_to_copy(p, partition_fsm_high_watermark(p->fsm))) {
+        uint64_t bytes = p == NULL ? 0 : (uint64_t)compactor_copy_bytes(p, partition_fsm_high_watermark(p->fsm));
+        if (p == NULL || bytes <= pass_room_bytes(p)) {
             continue;
         }
         uint64_t own_bytes = (uint64_t)batch_index_bytes(&p->index);
         fit->group = fit->groups[i];
-        fit->bytes = (uint64_t)compactor_copy_bytes(p, partition_fsm_high_watermark(p->fsm));
+        fit->bytes = bytes;
         fit->never_fits = never_shrinks(p) && own_bytes + fit->bytes > limit_bytes;
-        fit->room_bytes =
-            limit_bytes - MIN(limit_bytes, fit->never_fits ? own_bytes : space.used_bytes - space.dead_bytes);
+        fit->room_bytes = fit->never_fits ? limit_bytes - MIN(limit_bytes, own_bytes) : pass_room_bytes(p);
     }
     shard_op_complete(op);
 }

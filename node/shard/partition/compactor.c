@@ -9,6 +9,7 @@
 #include "node/fsm/partition/partition_tier.h"
 #include "node/shard/partition/partition_extract.h"
 #include "node/shard/partition/partition_internal.h"
+#include "node/shard/partition/pass_room.h"
 #include "proto/base/mutant.h"
 #include "raft/group/copy/copy.h"
 #include "raft/group/export.h"
@@ -17,6 +18,7 @@
 #define PACED_STEP_BYTES (64u << 10)
 #define PACED_IDLE_MS 1000 /* after so long without batches, there are no producers to yield to */
 #define ROOM_POLL_MS 20
+#define PACED_CLEANER_MS 60000 /* a paced pass waits at most so long for a busy cleaner */
 
 static struct shard *shard_of(struct compactor *c)
 {
@@ -156,17 +158,50 @@ static bool awaits_cleaner(struct compactor *c)
     return waited_ms < COMPACTOR_CLEANER_MS && wal_cleaner_is_busy(shard->wal);
 }
 
+static bool is_rewritten(const struct partition *p)
+{
+    return p->settings.compaction.segment_bytes != 0 || p->index.extract.front.end != 0;
+}
+
+/* A paced pass stops before the room that producers need. If the cleaner does not make more, it fails, and the round
+ * asks for another one. But it goes on if the log can shrink only after it. */
+static bool awaits_room(struct compactor *c)
+{
+    struct shard *shard = shard_of(c);
+    bool may_fail = !is_rewritten(c->partition) && !c->partition->salvages;
+    uint64_t waited_ms = env_now_ms(shard->env) - MAX(c->head_ms, may_fail ? c->step_ms : 0);
+
+    if (!c->paced || pass_room_left_bytes(shard) > 0) {
+        return false;
+    }
+    pass_room_give_back(shard);
+    if (wal_cleaner_is_busy(shard->wal) && list_empty(&c->held) && waited_ms < PACED_CLEANER_MS) {
+        return true;
+    }
+    if (!may_fail || !pass_room_is_overdrawn(shard)) {
+        return false;
+    }
+    c->status = waited_ms < COMPACTOR_CLEANER_MS ? 0 : ERR_NO_SPACE;
+    return true;
+}
+
+/* Writes that are under way do not count as used yet. So near the end of its room, a paced pass has only one. */
+static bool is_near_end_of_room(struct compactor *c)
+{
+    return c->paced && pass_room_left_bytes(shard_of(c)) < (uint64_t)(COMPACTOR_WRITES_MAX + 1) * COMPACTOR_STEP_BYTES;
+}
+
 static bool may_step(struct compactor *c)
 {
     uint32_t writes = group_extract_writes(c->partition->replica.group);
     struct env *env = shard_of(c)->env;
 
-    if (awaits_cleaner(c)) {
+    if (awaits_room(c) || awaits_cleaner(c)) {
         env_timer_start(env, &c->pause, ROOM_POLL_MS);
         return false;
     }
     if (!yields(c)) {
-        return writes < COMPACTOR_WRITES_MAX;
+        return writes < (is_near_end_of_room(c) ? 1 : COMPACTOR_WRITES_MAX);
     }
     if (writes == 0 && c->step_ms != 0) {
         env_timer_start(env, &c->pause, env_now_ms(env) - c->step_ms + 1);
@@ -180,6 +215,15 @@ static void pause_ends(struct timer *timer)
     env_wake(shard_of(container_of(timer, struct compactor, pause))->env);
 }
 
+static uint32_t read_bytes(struct compactor *c)
+{
+    if (!c->paced || compaction_pass_learns(c->pass)) {
+        return COMPACTOR_STEP_BYTES;
+    }
+    uint64_t bytes = yields(c) ? 0 : MIN(pass_room_left_bytes(shard_of(c)), COMPACTOR_STEP_BYTES);
+    return (uint32_t)MAX(bytes, PACED_STEP_BYTES);
+}
+
 static void step(struct compactor *c, struct compactor_range range)
 {
     uint64_t n = range.begin >= ENTRY_EXTRACT_INDEX && range.begin < c->singly_end ? 1 : range.end - range.begin;
@@ -190,8 +234,7 @@ static void step(struct compactor *c, struct compactor_range range)
     c->step_ms = env_now_ms(shard_of(c)->env);
     c->read = (struct wal_read){.first = range.begin,
                                 .n_max = n < WAL_READ_ENTRIES_MAX ? (uint32_t)n : WAL_READ_ENTRIES_MAX,
-                                .bytes_max = yields(c) && !compaction_pass_learns(c->pass) ? PACED_STEP_BYTES
-                                                                                           : COMPACTOR_STEP_BYTES,
+                                .bytes_max = read_bytes(c),
                                 .done = read_done};
     if (group_read(c->partition->replica.group, &c->read)) {
         read_done(&c->read, 0);
@@ -266,6 +309,9 @@ static void begin(struct compactor *c, struct partition *p)
     size_t first = batch_index_log_begin(&p->index);
 
     assert(c->pass == NULL && !c->busy);
+    if (p->plain_end > 0 && pass_room_request(p, p->plain_end) != 0) {
+        p->plain_end = 0; /* earlier passes have taken the room; the round asks again */
+    }
     if (!is_due(p) || (should_wait(p) && !p->salvages)) {
         return; /* its next check tries again */
     }
@@ -369,6 +415,9 @@ static void end(struct compactor *c)
     if (p != NULL && c->status != 0) {
         group_extract_cancel(p->replica.group, c->ticket);
     }
+    if (c->paced) {
+        pass_room_give_back(shard_of(c));
+    }
     extract_room_release(shard_of(c), p);
     compaction_pass_free(c->pass);
     c->pass = NULL;
@@ -442,23 +491,19 @@ int64_t compactor_copy_bytes(const struct partition *p, int64_t end)
     return at_most(bytes, p->plain_end > 0 ? p->step_bytes : step_bytes(p));
 }
 
-static bool is_rewritten(const struct partition *p)
-{
-    return p->settings.compaction.segment_bytes != 0 || p->index.extract.front.end != 0;
-}
-
 int64_t compactor_spare_bytes(const struct partition *p)
 {
     return is_rewritten(p) ? at_most(batch_index_bytes(&p->index), step_bytes(p)) : 0;
 }
 
-/* A pass needs room for at most so many bytes of batches. */
+/* A pass needs room for at most so many bytes of batches. A plain pass gets none before it has begun. */
 static int64_t copy_bytes(const struct partition *p)
 {
     if (p != NULL && is_rewritten(p)) {
         return at_most(batch_index_bytes(&p->index), p->step_bytes);
     }
-    return p != NULL && p->plain_end > 0 && !MUTANT(ERASE_KEEPS_NO_ROOM) ? compactor_copy_bytes(p, p->plain_end) : 0;
+    bool is_passing = p != NULL && shard_partitions(p->replica.shard)->compactor.partition == p;
+    return is_passing && p->plain_end > 0 && !MUTANT(ERASE_KEEPS_NO_ROOM) ? compactor_copy_bytes(p, p->plain_end) : 0;
 }
 
 /* After a start, a follower stores batches before the metadata says whether its topic is compacted. */

@@ -5,6 +5,7 @@
 
 #include "node/shard/partition/partition_extract.h"
 #include "node/shard/partition/partition_internal.h"
+#include "node/shard/partition/pass_room.h"
 #include "proto/base/mutant.h"
 #include "raft/wal/wal.h"
 
@@ -103,18 +104,26 @@ uint64_t extract_room_kept_bytes(struct shard *shard)
     return bytes;
 }
 
+static bool take_turn(struct shard *shard)
+{
+    room_of(shard)->has_turn = !atomic_exchange(&shard->directory->is_rewriting, true);
+    return room_of(shard)->has_turn;
+}
+
 int extract_room_claim(struct partition *p)
 {
     struct extract_room *room = room_of(p->replica.shard);
 
+    if (p->plain_end > 0 && !p->salvages && pass_room_is_shared(p, p->plain_end)) {
+        return take_turn(p->replica.shard) ? 0 : ERR_BUSY;
+    }
     if (rewrite_bytes(p) == 0 || p->plain_end > 0 || p->salvages) {
         return 0;
     }
     if (group_extract_writes(p->replica.group) > 0) {
         return ERR_BUSY; /* the result of its last pass does not show yet */
     }
-    room->has_turn = !atomic_exchange(&p->replica.shard->directory->is_rewriting, true);
-    if (!room->has_turn) {
+    if (!take_turn(p->replica.shard)) {
         return ERR_BUSY;
     }
     /* A lowered limit has taken the kept room, and only this copy can bring the log back below it. */

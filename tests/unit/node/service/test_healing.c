@@ -2,6 +2,7 @@
  * partition may refuse a record at any time. */
 #include <stdlib.h>
 
+#include "node/fsm/metadata/metadata_erasure.h"
 #include "node/service/task/job.h"
 #include "proto/base/node_rank.h"
 #include "proto/plan/node_loss.h"
@@ -315,6 +316,48 @@ static void an_erasure_waits_instead_of_filling_the_log(void **state)
     assert_int_equal(d.full_lines, 0);
 }
 
+/* Each pass fits alone. What it replaces is spread over all files, and is too little for the cleaner's usual rule. */
+static void erase_in_all_partitions(uint32_t shards)
+{
+    small_logs(seed);
+    d.shards = shards;
+    d.log_max_bytes *= shards;
+    d.snapshots.segment_bytes = 4 * MIB;
+    start_nodes(3);
+    create_loaded_topic(10);
+    fill_to(84);
+    load.phase = "erasing";
+    int64_t began_ms = sim_world_wall_ms(d.world);
+    erase_key("40");
+    WRITE_UNTIL(metadata_fsm_erasure(metadata())->whole_disks.time_ms >= began_ms)
+    assert_int_equal(d.full_lines, 0);
+    assert_true(metadata_fsm_erasure(metadata())->results[0]->records >= 10);
+}
+
+static void the_passes_of_an_erasure_wait_for_each_other_and_for_the_cleaner(void **state)
+{
+    erase_in_all_partitions(1);
+}
+
+static void the_shards_take_turns_to_erase(void **state)
+{
+    erase_in_all_partitions(2);
+}
+
+static void an_erasure_that_does_not_fit_goes_on_when_there_is_room(void **state)
+{
+    start_with_segments(4 * MIB);
+    create_loaded_topic(4);
+    fill_to(87);
+    load.phase = "erasing";
+    erase_key("180");
+    WRITE_UNTIL(has_finding("erasure_blocked", "no room", ""))
+    write_for(10);
+    set_topic_config("t", "retention.bytes", "1000000");
+    WRITE_UNTIL(metadata_fsm_erasure(metadata())->results[0]->disks_ms != 0)
+    assert_int_equal(d.full_lines, 0);
+}
+
 /* ---- full clusters ---- */
 
 /* As release 0.7.0 left them: healing has filled the survivors, and they refuse all records. */
@@ -386,6 +429,9 @@ int main(int argc, char **argv)
         SCENE(a_compacted_replica_is_healed_only_with_room_for_its_passes),
         SCENE(the_passes_of_many_partitions_do_not_outrun_the_cleaner),
         SCENE(an_erasure_waits_instead_of_filling_the_log),
+        SCENE(the_passes_of_an_erasure_wait_for_each_other_and_for_the_cleaner),
+        SCENE(the_shards_take_turns_to_erase),
+        SCENE(an_erasure_that_does_not_fit_goes_on_when_there_is_room),
         SCENE(filled_survivors_recover_after_the_node_has_returned),
         SCENE(filled_survivors_recover_with_a_new_node),
     };

@@ -1,0 +1,99 @@
+#include "node/shard/partition/pass_room.h"
+
+#include <sys/param.h>
+
+#include "node/shard/partition/partition_internal.h"
+#include "proto/base/mutant.h"
+#include "raft/wal/wal_purge.h"
+
+#define OVERDRAWN_PERCENT 2
+
+static bool is_full(const struct wal_space *space)
+{
+    return space->used_bytes > space->limit_bytes;
+}
+
+/* The rest is for producers and for the cleaners, whose part matters only in a log of few files. */
+static uint64_t level_bytes(const struct shard *shard, const struct wal_space *space)
+{
+    uint64_t percent_bytes = space->limit_bytes / 100;
+    uint64_t bytes = space->limit_bytes - MIN(space->limit_bytes, wal_cleaners_room_bytes(shard->wal));
+
+    return MAX(MIN(bytes, percent_bytes * WAL_LEVEL_AGAIN), percent_bytes * WAL_LEVEL_COPY);
+}
+
+/* Up to how many used bytes a pass of @p may fill the log. The room that is kept for passes counts if it is kept for
+ * this partition, or if the log refuses records anyway. */
+static uint64_t ceiling_bytes(const struct partition *p, const struct wal_space *space)
+{
+    if (is_full(space) || MUTANT(ERASE_TAKES_PRODUCERS_ROOM)) {
+        return space->limit_bytes + space->kept_bytes;
+    }
+    return level_bytes(p->replica.shard, space) + (compactor_spare_bytes(p) > 0 ? space->kept_bytes : 0);
+}
+
+uint64_t pass_room_bytes(const struct partition *p)
+{
+    struct wal_space space;
+
+    wal_space(p->replica.shard->wal, &space);
+    uint64_t ceiling = ceiling_bytes(p, &space);
+    return ceiling - MIN(ceiling, space.used_bytes - space.dead_bytes);
+}
+
+int pass_room_request(struct partition *p, int64_t end)
+{
+    struct wal *wal = p->replica.shard->wal;
+    uint64_t bytes = (uint64_t)compactor_copy_bytes(p, end);
+    struct wal_space space;
+
+    if (bytes > pass_room_bytes(p)) {
+        return ERR_NO_SPACE;
+    }
+    wal_space(wal, &space);
+    uint64_t ceiling = ceiling_bytes(p, &space);
+    if (space.used_bytes + bytes <= ceiling || is_full(&space) || MUTANT(ERASE_TAKES_PRODUCERS_ROOM)) {
+        return 0;
+    }
+    wal_make_room(wal, ceiling - MIN(ceiling, bytes));
+    return wal_cleaner_is_busy(wal) ? ERR_BUSY : ERR_NO_SPACE;
+}
+
+bool pass_room_is_shared(const struct partition *p, int64_t end)
+{
+    const struct shard *shard = p->replica.shard;
+    struct wal_space space;
+
+    wal_space(shard->wal, &space);
+    uint64_t bytes = shard->set->count * (uint64_t)compactor_copy_bytes(p, end);
+    return space.used_bytes + bytes > space.limit_bytes / 100 * WAL_LEVEL_CLEAN;
+}
+
+uint64_t pass_room_left_bytes(const struct shard *shard)
+{
+    struct wal_space space;
+
+    wal_space(shard->wal, &space);
+    uint64_t ceiling = level_bytes(shard, &space);
+    if (is_full(&space) || MUTANT(ERASE_TAKES_PRODUCERS_ROOM)) {
+        return UINT64_MAX;
+    }
+    return ceiling - MIN(ceiling, space.used_bytes);
+}
+
+bool pass_room_is_overdrawn(const struct shard *shard)
+{
+    struct wal_space space;
+
+    wal_space(shard->wal, &space);
+    return pass_room_left_bytes(shard) == 0 &&
+           space.used_bytes >= level_bytes(shard, &space) + (space.limit_bytes / 100 * OVERDRAWN_PERCENT);
+}
+
+void pass_room_give_back(struct shard *shard)
+{
+    struct wal_space space;
+
+    wal_space(shard->wal, &space);
+    wal_make_room(shard->wal, space.limit_bytes / 100 * WAL_LEVEL_BEHIND);
+}
