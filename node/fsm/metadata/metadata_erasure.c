@@ -7,6 +7,7 @@
 
 #include "node/fsm/cluster_features.h"
 #include "node/fsm/metadata/metadata_state.h"
+#include "node/fsm/metadata/restore_erasures.h"
 #include "node/fsm/metadata/topic_erasures.h"
 #include "proto/base/crc32c.h"
 #include "proto/base/mutant.h"
@@ -309,6 +310,7 @@ int metadata_apply_change_erasure(struct metadata_fsm *m, const Cairn__Command__
         begin_round(m, c, index);
     } else if (c->step == STEP(KEYS)) {
         int rv = accept_keys(m, c, index);
+        rv = rv != 0 ? rv : restore_erasures_note_request(m, c);
         return rv != 0 ? rv : topic_erasures_update(m, c, index);
     } else if (c->step == STEP(RESULTS)) {
         erasure_results_advance(e, c);

@@ -6,6 +6,7 @@
 
 #include "node/fsm/metadata/metadata_state.h"
 #include "node/fsm/metadata/topic_erasures.h"
+#include "proto/native/erased_keys.h"
 #include "proto/native/merge.h"
 
 #define SECRET_SIZE sizeof(((struct erase_keys *)NULL)->secret)
@@ -52,6 +53,63 @@ void restore_erasures_drop_keys(struct restore_job *job)
     job->n_keys = 0;
 }
 
+/* Only a topic that gets a new name can have its source beside it. */
+static struct metadata_topic *unfinished_copy(struct metadata_fsm *m, const ErasureResult *r)
+{
+    const struct restore_job *job = m->restore_job;
+
+    if (job == NULL || job->phase == RESTORE_FILLING || !job->spec->applies_erasures ||
+        job->spec->new_name[0] == '\0' || job->n_groups == 0 || r->first_group == job->groups[0]) {
+        return NULL;
+    }
+    const struct metadata_partition *copy = metadata_find_partition(m, job->groups[0]);
+    const struct metadata_partition *erased = metadata_fsm_stored_partition(m, r->first_group);
+    if (copy == NULL) {
+        return NULL;
+    }
+    struct uuid origin = metadata_topic_origin(copy->topic);
+    struct uuid other = erased != NULL ? metadata_topic_origin(erased->topic) : (struct uuid){0};
+    return strcmp(r->topic, job->spec->topics[0]) == 0 || uuid_equal(&origin, &other) ? copy->topic : NULL;
+}
+
+/* Only the last part of a request has the checksums. */
+int restore_erasures_note_request(struct metadata_fsm *m, const Cairn__Native__ChangeErasure *c)
+{
+    Cairn__Native__UnappliedErasures u = CAIRN__NATIVE__UNAPPLIED_ERASURES__INIT;
+    size_t n = c->checksums != NULL ? MIN(c->checksums->n_values, ERASED_KEYS_COMPARED) : 0;
+    uint64_t requests[ERASED_KEYS_COMPARED];
+    uint32_t checksums[ERASED_KEYS_COMPARED];
+    int rv = 0;
+
+    u.requests = requests;
+    u.checksums = checksums;
+    u.n_requests = u.n_checksums = MAX(n, 1);
+    for (size_t i = 0; i < c->n_results && rv == 0; i++) {
+        struct metadata_topic *copy = unfinished_copy(m, c->results[i]);
+        if (copy == NULL) {
+            continue;
+        }
+        for (size_t k = 0; k < u.n_requests; k++) {
+            requests[k] = c->results[i]->request;
+            checksums[k] = n > 0 ? (uint16_t)c->checksums->values[k] : ERASED_KEYS_UNKNOWN;
+        }
+        topic_erasures_drop_unapplied(copy, c->results[i]->request, true);
+        rv = topic_erasures_add_unapplied(copy, &u);
+    }
+    return rv;
+}
+
+/* Whether no further part of the request was accepted since the restore has read @r. */
+static bool is_whole(const struct metadata_erasure *e, const ErasureResult *r)
+{
+    for (uint32_t i = 0; i < e->n_results; i++) {
+        if (e->results[i]->request == r->request && !e->results[i]->restored && e->results[i]->index > r->index) {
+            return false;
+        }
+    }
+    return true;
+}
+
 /* A result without disks_ms waits for a round of this cluster, as one of a new request does. */
 int restore_erasures_add(struct metadata_fsm *m, const Cairn__Native__RestoredErasures *c, uint64_t index)
 {
@@ -68,6 +126,9 @@ int restore_erasures_add(struct metadata_fsm *m, const Cairn__Native__RestoredEr
     }
     for (size_t i = 0; i < c->n_results && rv == 0; i++) {
         ErasureResult r = *c->results[i];
+        if (t->erased_keys != NULL && is_whole(e, &r)) {
+            topic_erasures_drop_unapplied(t, r.request, false);
+        }
         r.topic = t->name;
         r.topic_id = (ProtobufCBinaryData){sizeof t->id.bytes, t->id.bytes};
         r.first_group = c->first_group;
@@ -76,7 +137,7 @@ int restore_erasures_add(struct metadata_fsm *m, const Cairn__Native__RestoredEr
         m->restore_job->has_erasures = m->restore_job->has_erasures || r.disks_ms == 0;
         rv = erasure_results_find(e, &r) == NULL ? erasure_results_add(e, &r) : 0;
     }
-    return rv != 0 ? rv : topic_erasures_set_unapplied(t, c->unapplied);
+    return rv != 0 ? rv : topic_erasures_add_unapplied(t, c->unapplied);
 }
 
 /* The disks have erased records and the hashes of their keys again, whose deadline may have passed. */

@@ -1,5 +1,6 @@
 #include "node/fsm/metadata/topic_erasures.h"
 
+#include <stdlib.h>
 #include <string.h>
 #include <sys/param.h>
 
@@ -28,18 +29,77 @@ int topic_erasures_begin(const struct metadata_fsm *m, struct metadata_topic *t,
     return metadata_fsm_version(m) >= ERASED_KEYS_VERSION && copied_ms > 0 ? replace(t, &keys) : 0;
 }
 
-int topic_erasures_set_unapplied(struct metadata_topic *t, Cairn__Native__UnappliedErasures *unapplied)
+static bool has_item(const Cairn__Native__UnappliedErasures *u, size_t n, uint64_t request, uint32_t checksum)
 {
-    ErasedKeys keys = CAIRN__NATIVE__ERASED_KEYS__INIT;
+    for (size_t i = 0; i < n; i++) {
+        if (u->requests[i] == request && u->checksums[i] == checksum) {
+            return true;
+        }
+    }
+    return false;
+}
 
-    if (unapplied == NULL && t->erased_keys == NULL) {
+int topic_erasures_add_unapplied(struct metadata_topic *t, const Cairn__Native__UnappliedErasures *more)
+{
+    Cairn__Native__UnappliedErasures all = CAIRN__NATIVE__UNAPPLIED_ERASURES__INIT;
+    ErasedKeys keys = t->erased_keys != NULL ? *t->erased_keys : (ErasedKeys)CAIRN__NATIVE__ERASED_KEYS__INIT;
+    const Cairn__Native__UnappliedErasures *old = keys.unapplied;
+    size_t n_old = old != NULL ? MIN(old->n_requests, old->n_checksums) : 0;
+    int rv = ERR_NOMEM;
+
+    if (more == NULL || more->n_requests == 0) {
         return 0;
     }
-    if (unapplied != NULL && unapplied->n_requests != unapplied->n_checksums) {
+    if (more->n_requests != more->n_checksums) {
         return ERR_MALFORMED;
     }
-    keys.unapplied = unapplied;
-    return replace(t, &keys);
+    all.requests = calloc(n_old + more->n_requests, sizeof *all.requests);
+    all.checksums = calloc(n_old + more->n_requests, sizeof *all.checksums);
+    if (all.requests != NULL && all.checksums != NULL) {
+        for (size_t i = 0; i < n_old; i++) {
+            all.requests[all.n_requests++] = old->requests[i];
+            all.checksums[all.n_checksums++] = old->checksums[i];
+        }
+        for (size_t i = 0; i < more->n_requests; i++) {
+            if (!has_item(&all, n_old, more->requests[i], more->checksums[i])) {
+                all.requests[all.n_requests++] = more->requests[i];
+                all.checksums[all.n_checksums++] = more->checksums[i];
+            }
+        }
+        keys.unapplied = &all;
+        rv = replace(t, &keys);
+    }
+    free(all.requests);
+    free(all.checksums);
+    return rv;
+}
+
+static void keep_first_unapplied(struct metadata_topic *t, size_t n)
+{
+    Cairn__Native__UnappliedErasures *u = t->erased_keys->unapplied;
+
+    u->n_requests = u->n_checksums = n;
+    if (n == 0) {
+        message_free(u);
+        t->erased_keys->unapplied = NULL;
+    }
+}
+
+void topic_erasures_drop_unapplied(struct metadata_topic *t, uint64_t request, bool only_unknown)
+{
+    Cairn__Native__UnappliedErasures *u = t->erased_keys != NULL ? t->erased_keys->unapplied : NULL;
+    size_t n = 0;
+
+    if (u == NULL) {
+        return;
+    }
+    for (size_t i = 0; i < MIN(u->n_requests, u->n_checksums); i++) {
+        if (u->requests[i] != request || (only_unknown && u->checksums[i] != ERASED_KEYS_UNKNOWN)) {
+            u->requests[n] = u->requests[i];
+            u->checksums[n++] = u->checksums[i];
+        }
+    }
+    keep_first_unapplied(t, n);
 }
 
 /* Whether @c confirms the item at @i, or erases its key again. */
@@ -70,11 +130,7 @@ static void settle_unapplied(struct metadata_topic *t, const Cairn__Native__Chan
             u->checksums[n++] = u->checksums[i];
         }
     }
-    u->n_requests = u->n_checksums = n;
-    if (n == 0) {
-        message_free(u);
-        t->erased_keys->unapplied = NULL;
-    }
+    keep_first_unapplied(t, n);
 }
 
 void topic_erasures_confirm(struct metadata_fsm *m, const Cairn__Native__ChangeErasure *c)

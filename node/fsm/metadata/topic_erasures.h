@@ -7,8 +7,10 @@
 
 /* A mirror has created @t. */
 int topic_erasures_begin(const struct metadata_fsm *m, struct metadata_topic *t, int64_t copied_ms) MUST_USE;
-/* A restore has created @t, but could not apply these requests. @unapplied may be NULL. */
-int topic_erasures_set_unapplied(struct metadata_topic *t, Cairn__Native__UnappliedErasures *unapplied) MUST_USE;
+/* A restore has created @t, but could not apply these requests. @more may be NULL, and may be repeated. */
+int topic_erasures_add_unapplied(struct metadata_topic *t, const Cairn__Native__UnappliedErasures *more) MUST_USE;
+/* Takes that back for @request, or with @only_unknown for its item without a checksum. */
+void topic_erasures_drop_unapplied(struct metadata_topic *t, uint64_t request, bool only_unknown);
 /* Applies ERASURE_CONFIRM. */
 void topic_erasures_confirm(struct metadata_fsm *m, const Cairn__Native__ChangeErasure *c);
 /* Call it after each step of the erasure was applied. */

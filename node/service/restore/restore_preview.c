@@ -1,5 +1,6 @@
 /* Works out what a request would restore: finds the point, replays its metadata, and compares that with this cluster.
  * This may take longer than one call, so a preview outlives the request that began it. */
+#include <inttypes.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -12,7 +13,9 @@
 #include "node/service/admin/mirror_ownership.h"
 #include "node/service/backup/key_survey.h"
 #include "node/service/restore/restore_internal.h"
+#include "node/service/restore/topic_requests.h"
 #include "node/service/service_audit.h"
+#include "proto/native/erased_keys.h"
 #include "proto/native/merge.h"
 #include "raft/bucket/read/point_search.h"
 
@@ -348,6 +351,56 @@ static void warn_about_damage(struct restore_preview *p, const struct restore_fo
     }
 }
 
+/* Whether the restore points after a request must have its keys, unless the partitions still have them. */
+static bool is_still_backed_up(const struct metadata_fsm *own, const struct metadata_topic *saved)
+{
+    const struct metadata_partition *first = metadata_fsm_partition_of_group(own, saved->partitions[0].group);
+
+    return first != NULL && cluster_config_text(own, CLUSTER_CONFIG_BUCKET_URL)[0] != '\0' &&
+           strcmp(metadata_topic_config(first->topic, "backup.enable"), "false") != 0;
+}
+
+/* False: @t needs no warning. Only the restore itself searches the later points, so some requests remain in doubt. */
+static bool describe_unapplied(struct restore_preview *p, const struct metadata_topic *t,
+                               char text[ERASED_KEYS_TEXT_SIZE])
+{
+    const struct metadata_fsm *own = service_metadata(p->task->service);
+    bool is_own = uuid_equal(&p->source.cluster, cluster_uuid(service_cluster(p->task->service)));
+    const char *name = restore_name(&p->spec, t);
+    const struct topic_request *r = NULL;
+    struct topic_requests q;
+
+    if (topic_requests_open(&q, NULL, &p->saved, t) == 0 && topic_requests_add(&q, own, is_own) == 0) {
+        r = topic_requests_first(&q, true);
+        r = r != NULL || !is_own || is_still_backed_up(own, t) ? r : topic_requests_first(&q, false);
+    }
+    if (r != NULL) {
+        (void)snprintf(text, ERASED_KEYS_TEXT_SIZE,
+                       "restored topic %.249s may have erased records, because the restore %s apply request %" PRIu64,
+                       name, r->kind == REQUEST_FOREIGN ? "cannot" : "may be unable to", r->result.request);
+    }
+    bool found = r != NULL || erased_keys_unapplied(name, t->erased_keys, text);
+    topic_requests_close(&q);
+    return found;
+}
+
+static void warn_about_unapplied_erasures(struct restore_preview *p)
+{
+    char first[ERASED_KEYS_TEXT_SIZE];
+    char other[ERASED_KEYS_TEXT_SIZE];
+    size_t n = 0;
+
+    list_for_each (pos, metadata_fsm_topics(p->saved.metadata)) {
+        const struct metadata_topic *t = list_entry(pos, struct metadata_topic, link);
+        n += restore_selects(&p->saved, &p->spec, t) && describe_unapplied(p, t, n == 0 ? first : other);
+    }
+    if (n > 0 && p->response.n_warnings < RESTORE_WARNINGS_MAX) {
+        (void)snprintf(other, sizeof other, " (%zu topics in all)", n);
+        restore_warn(&p->notes, &p->response, "the %s%s. The restore will name each request that you must repeat",
+                     first, n > 1 ? other : "");
+    }
+}
+
 /* ---- reading ---- */
 
 static bool is_dry_run(const struct restore_preview *p)
@@ -388,6 +441,9 @@ static void complete_plan(struct task *t, struct restore_forecast *forecast)
     foresee(p, forecast->space.error, forecast->space.text);
     foresee(p, forecast->schemas.error, forecast->schemas.text);
     foresee(p, forecast->error, forecast->text);
+    if (is_dry_run(p) && p->spec.applies_erasures) {
+        warn_about_unapplied_erasures(p);
+    }
     p->response.job = &p->job;
     p->done = true;
 }

@@ -4,6 +4,7 @@
 #include <string.h>
 #include <sys/param.h>
 
+#include "node/fsm/metadata/name_history.h"
 #include "proto/native/erased_keys.h"
 
 int topic_requests_open(struct topic_requests *q, const struct restore_job *job, const struct restore_saved *saved,
@@ -18,7 +19,8 @@ int topic_requests_open(struct topic_requests *q, const struct restore_job *job,
     for (uint32_t i = 0; i < q->n_partitions; i++) {
         uint64_t group = topic->partitions[i].group;
         const struct point_row *row = point_row(saved->point, group);
-        q->is_behind = q->is_behind || row == NULL || row->stale || restore_job_cut(job, group) != NULL;
+        q->is_behind =
+            q->is_behind || row == NULL || row->stale || (job != NULL && restore_job_cut(job, group) != NULL);
     }
     return 0;
 }
@@ -65,11 +67,27 @@ static bool is_of_topic(const ErasureResult *r, const struct metadata_topic *top
            (strcmp(r->topic, topic->name) == 0 || memcmp(r->topic_id.data, &topic->id, sizeof topic->id) == 0);
 }
 
-/* @p is the first partition of the request's topic, or NULL if that is gone. */
-static bool is_of_copy(const ErasureResult *r, const struct metadata_partition *p, const struct metadata_topic *topic)
+/* Of the request's topic. If that is gone, its deletion is in the history of names. Nil: it is not known. */
+static struct uuid origin_of(const struct metadata_fsm *m, const ErasureResult *r)
+{
+    const struct metadata_partition *p = metadata_fsm_stored_partition(m, r->first_group);
+
+    if (p != NULL) {
+        return metadata_topic_origin(p->topic);
+    }
+    for (const struct name_change *c = name_history_before(m, NULL); c != NULL && c->index > r->since;
+         c = name_history_before(m, c)) {
+        if (memcmp(r->topic_id.data, &c->topic, sizeof c->topic) == 0) {
+            return c->origin_id;
+        }
+    }
+    return (struct uuid){0};
+}
+
+static bool is_of_copy(const struct metadata_fsm *m, const ErasureResult *r, const struct metadata_topic *topic)
 {
     struct uuid origin = metadata_topic_origin(topic);
-    struct uuid other = p != NULL ? metadata_topic_origin(p->topic) : (struct uuid){0};
+    struct uuid other = origin_of(m, r);
 
     return strcmp(r->topic, topic->name) == 0 || uuid_equal(&origin, &other);
 }
@@ -133,7 +151,7 @@ int topic_requests_add(struct topic_requests *q, const struct metadata_fsm *m, b
         struct topic_request request = {.result = *r};
         if (is_source && is_of_topic(r, q->search.topic)) {
             request.kind = point_may_lack(q, r) ? REQUEST_LATER : REQUEST_OF_POINT;
-        } else if (!r->restored && r->accepted_ms > q->saved->point->time_ms && is_of_copy(r, p, q->search.topic)) {
+        } else if (!r->restored && r->accepted_ms > q->saved->point->time_ms && is_of_copy(m, r, q->search.topic)) {
             request.kind = REQUEST_FOREIGN;
         } else {
             continue;
@@ -195,6 +213,16 @@ static bool is_applied(const struct topic_requests *q, const struct topic_reques
     /* Keys cannot be erased from segments, and the source may have deleted those of the point before the request. */
     bool may_be_in_segments = r->result.index > metadata_fsm_index(q->saved->metadata) && has_segments(q);
     return !topic_requests_lacks_keys(q, r) && !may_be_in_segments;
+}
+
+const struct topic_request *topic_requests_first(const struct topic_requests *q, bool is_foreign)
+{
+    for (size_t i = 0; i < q->n; i++) {
+        if (q->items[i].kind == (is_foreign ? REQUEST_FOREIGN : REQUEST_LATER)) {
+            return &q->items[i];
+        }
+    }
+    return NULL;
 }
 
 ErasureResult *topic_requests_result(const struct topic_requests *q, struct topic_request *r, int64_t now_ms)

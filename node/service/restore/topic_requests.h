@@ -27,13 +27,16 @@ struct topic_requests {
     bool has_unknown; /* there may be later requests that no metadata lists */
 };
 
-/* @topic belongs to @saved, which is borrowed. Errors: ERR_NOMEM. Close @q in any case. */
+/* @topic belongs to @saved, which is borrowed. @job is NULL in a dry run.
+ * Errors: ERR_NOMEM. Close @q in any case. */
 int topic_requests_open(struct topic_requests *q, const struct restore_job *job, const struct restore_saved *saved,
                         const struct metadata_topic *topic) MUST_USE;
 void topic_requests_close(struct topic_requests *q); /* it may be zeroed, and is afterwards */
 /* Adds the requests that @m lists. @is_source: its cluster has made the backup. Errors: ERR_NOMEM. */
 int topic_requests_add(struct topic_requests *q, const struct metadata_fsm *m, bool is_source) MUST_USE;
 
+/* The oldest request of the kind REQUEST_FOREIGN or REQUEST_LATER. NULL: there is none. */
+const struct topic_request *topic_requests_first(const struct topic_requests *q, bool is_foreign);
 /* Whether the restore needs the hashes of @r, and has not found them for all partitions yet. */
 bool topic_requests_lacks_keys(const struct topic_requests *q, const struct topic_request *r);
 /* Updates the result of @r for the restored topic, and returns it. NULL: the restore cannot apply @r. */

@@ -177,12 +177,12 @@ static void await_rounds(const char *name)
     RUN_UNTIL(has_no_hashes(name))
 }
 
-static void start_restore(uint64_t point)
+static void ask_restore(Cairn__Native__RestoreAction action, uint64_t point)
 {
     Cairn__Native__RestoreRequest m = CAIRN__NATIVE__RESTORE_REQUEST__INIT;
     Cairn__Native__RestoreResponse *response = NULL;
 
-    m.action = RESTORE(START);
+    m.action = action;
     m.request_id = sim_world_now(d.world);
     m.url = TEXT(URL);
     m.point = point;
@@ -197,6 +197,11 @@ static void start_restore(uint64_t point)
     (void)snprintf(warning, sizeof warning, "%s",
                    response->n_warnings > 0 ? response->warnings[response->n_warnings - 1] : "");
     message_free(response);
+}
+
+static void start_restore(uint64_t point)
+{
+    ask_restore(RESTORE(START), point);
 }
 
 static void restore(uint64_t point)
@@ -548,6 +553,82 @@ static void a_lost_request_is_named_until_it_is_repeated_or_confirmed(void **sta
     assert_false(has_finding(FINDING, "", ""));
 }
 
+static bool warns_of(uint64_t request)
+{
+    char text[64];
+
+    (void)snprintf(text, sizeof text, "apply request %" PRIu64, request);
+    return strstr(warning, text) != NULL;
+}
+
+static void a_request_during_the_restore_is_applied_or_named(void **state)
+{
+    uint64_t before = begin();
+    char key[8];
+
+    set_config("erase.deadline.ms", "2592000000");
+    for (unsigned i = 0; i < 8; i++) {
+        (void)snprintf(key, sizeof key, "%u", i);
+        start_restore(before);
+        door_run(&d, i * i * 5);
+        uint64_t request = erase(key);
+        RUN_UNTIL(job()->phase == RESTORE_READY)
+        assert_int_equal(count(key), names_request(request) ? BATCHES : 0);
+        end_restore(RESTORE(CANCEL));
+    }
+}
+
+static void a_request_before_the_finish_is_named_until_it_is_repeated(void **state)
+{
+    restore(begin());
+    uint64_t request = erase("7");
+    ask_restore(RESTORE(STATUS), 0); /* the finish prints these warnings */
+    assert_true(warns_of(request));
+    end_restore(RESTORE(FINISH));
+    door_run(&d, 1000);
+    assert_true(names_request(request));
+
+    assert_int_equal(ask_erase(CAIRN__NATIVE__ERASE_ACTION__ERASE_KEYS, "copy", "7", 0), 0);
+    (void)erase("8");
+    assert_false(has_finding(FINDING, "", ""));
+}
+
+static void a_dry_run_warns_of_a_request_that_may_be_lost(void **state)
+{
+    uint64_t before = begin();
+
+    (void)erase("7");
+    ask_restore(RESTORE(PLAN), before);
+    assert_null(strstr(warning, "erased"));
+    await_rounds("t");
+    set_topic_config("t", "backup.enable", "false");
+    ask_restore(RESTORE(PLAN), before);
+    assert_true(warns_of(erasure()->results[0]->request));
+}
+
+static void a_request_for_a_purged_copy_is_named(void **state)
+{
+    Cairn__Native__DeleteTopicRequest purge = CAIRN__NATIVE__DELETE_TOPIC_REQUEST__INIT;
+    uint64_t before = begin();
+
+    restore(before);
+    end_restore(RESTORE(FINISH));
+    door_run(&d, 1000);
+    assert_int_equal(ask_erase(CAIRN__NATIVE__ERASE_ACTION__ERASE_KEYS, "copy", "7", 0), 0);
+    door_run(&d, 100);
+    uint64_t request = erasure()->results[0]->request;
+    purge.name = TEXT("copy");
+    purge.purge = true;
+    assert_int_equal(access_call(admin, CALL_DELETE_TOPIC, &purge.base), 0);
+    door_run(&d, 1000);
+
+    ask_restore(RESTORE(PLAN), before);
+    assert_true(warns_of(request));
+    door_run(&d, 100);
+    restore(before);
+    assert_true(names_request(request));
+}
+
 /* Whether the request was applied or not, the deleted topic has left its records on the disks. */
 static void a_cancelled_restore_begins_a_round(void **state)
 {
@@ -610,6 +691,10 @@ int main(void)
         TEST(a_compacted_topic_keeps_the_tombstone_of_a_waiting_request),
         TEST(a_topic_that_was_tiered_afterwards_stays_free_of_the_key),
         TEST(a_lost_request_is_named_until_it_is_repeated_or_confirmed),
+        TEST(a_request_during_the_restore_is_applied_or_named),
+        TEST(a_request_before_the_finish_is_named_until_it_is_repeated),
+        TEST(a_dry_run_warns_of_a_request_that_may_be_lost),
+        TEST(a_request_for_a_purged_copy_is_named),
         TEST(a_cancelled_restore_begins_a_round),
         cmocka_unit_test_setup_teardown(an_older_cluster_version_warns_and_names_the_first_request, setup_old_version,
                                         teardown_backup),
