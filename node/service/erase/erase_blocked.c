@@ -60,20 +60,42 @@ void erase_find_blocked(const struct service *s, const struct erase_poll *poll, 
 
 /* ---- in the job ---- */
 
-void erase_take_blocked(struct task *t, uint32_t node, const ErasurePeerResponse *response)
+static void add_to_report(struct task *t, uint64_t topic, uint32_t node, const char *name, const char *text)
 {
     const struct erase_report *before = ((const struct erase_leader *)job_state(t))->report;
     struct erase_report *report = ((struct erase_pass *)t->state)->report;
+    uint64_t *since_ms = &report->since_ms[report->blocked.n];
 
+    if (!add_once(&report->blocked, topic, node, name, text)) {
+        return;
+    }
+    *since_ms = env_now_ms(t->service->env);
+    for (size_t k = 0; before != NULL && k < before->blocked.n; k++) {
+        *since_ms = before->blocked.list[k]->topic == topic ? before->since_ms[k] : *since_ms;
+    }
+}
+
+void erase_take_blocked(struct task *t, uint32_t node, const ErasurePeerResponse *response)
+{
     for (size_t i = 0; i < response->n_blocked; i++) {
-        const Cairn__Native__ErasureItem *item = response->blocked[i];
-        uint64_t *since_ms = &report->since_ms[report->blocked.n];
-        if (!add_once(&report->blocked, item->topic, node, item->name, item->text)) {
-            continue;
-        }
-        *since_ms = env_now_ms(t->service->env);
-        for (size_t k = 0; before != NULL && k < before->blocked.n; k++) {
-            *since_ms = before->blocked.list[k]->topic == item->topic ? before->since_ms[k] : *since_ms;
+        add_to_report(t, response->blocked[i]->topic, node, response->blocked[i]->name, response->blocked[i]->text);
+    }
+}
+
+void erase_take_blocked_keys(struct task *t, uint32_t node, const ErasurePeerResponse *response)
+{
+    char name[METADATA_NAME_MAX + 16];
+    bool others_work = false;
+
+    for (size_t i = 0; i < response->n_replicas; i++) {
+        others_work = others_work || response->replicas[i]->reason == ERASE_COPYING;
+    }
+    for (size_t i = 0; i < response->n_replicas && !others_work; i++) {
+        uint64_t group = response->replicas[i]->group;
+        const struct metadata_partition *p = metadata_fsm_stored_partition(service_metadata(t->service), group);
+        if (p != NULL && response->replicas[i]->reason == ERASE_FULL) {
+            add_to_report(t, p->topic->partitions[0].group, node, erase_group_name(t->service, group, name),
+                          erase_reason_text(ERASE_FULL));
         }
     }
 }

@@ -132,6 +132,8 @@ void erase_note_blocked_log(struct erase_items *blocked, const struct erase_hold
 void erase_find_blocked(const struct service *s, const struct erase_poll *poll, bool is_overdue,
                         struct erase_items *blocked);
 void erase_take_blocked(struct task *t, uint32_t node, const ErasurePeerResponse *response);
+/* The same for a response about keys. Their passes need no round, so they can lack room while the round is clean. */
+void erase_take_blocked_keys(struct task *t, uint32_t node, const ErasurePeerResponse *response);
 /* Those that have stayed blocked for a while. @report may be NULL. */
 size_t erase_list_blocked(const struct erase_report *report, const Cairn__Native__ErasureItem **items);
 void erase_choose_excepted(struct task *t);

@@ -59,6 +59,9 @@ static void node_responded(struct task *t, struct peer_response *r)
     struct erase_pass *pass = t->state;
     char name[METADATA_NAME_MAX + 16];
 
+    if (r->error == 0) {
+        erase_take_blocked_keys(t, r->node, response);
+    }
     for (size_t i = 0; r->error == 0 && i < response->n_replicas; i++) {
         const Cairn__Native__ErasureReplica *replica = response->replicas[i];
         struct partition_tally *p = bsearch(&(struct partition_tally){.group = replica->group}, pass->partitions,

@@ -358,6 +358,24 @@ static void an_erasure_that_does_not_fit_goes_on_when_there_is_room(void **state
     assert_int_equal(d.full_lines, 0);
 }
 
+static void keys_without_room_are_reported_while_a_dead_node_holds_up_the_round(void **state)
+{
+    Cairn__Native__EraseRequest now = CAIRN__NATIVE__ERASE_REQUEST__INIT;
+
+    start_with_segments(4 * MIB);
+    create_loaded_topic(4);
+    fill_to(87);
+    set_topic_config("t", "retention.bytes", "-1");
+    lose_node(3);
+    now.action = CAIRN__NATIVE__ERASE_ACTION__ERASE_NOW;
+    assert_int_equal(access_call(admin, CALL_ERASE, &now.base), 0);
+    door_run(&d, 20000);
+    assert_false(has_finding("erasure_blocked", "", ""));
+    erase_key("180");
+    IDLE_UNTIL(has_finding("erasure_blocked", "no room", ""))
+    assert_int_equal(d.full_lines, 0);
+}
+
 /* ---- full clusters ---- */
 
 /* As release 0.7.0 left them: healing has filled the survivors, and they refuse all records. */
@@ -432,6 +450,7 @@ int main(int argc, char **argv)
         SCENE(the_passes_of_an_erasure_wait_for_each_other_and_for_the_cleaner),
         SCENE(the_shards_take_turns_to_erase),
         SCENE(an_erasure_that_does_not_fit_goes_on_when_there_is_room),
+        SCENE(keys_without_room_are_reported_while_a_dead_node_holds_up_the_round),
         SCENE(filled_survivors_recover_after_the_node_has_returned),
         SCENE(filled_survivors_recover_with_a_new_node),
     };
