@@ -141,7 +141,7 @@ groups:
         # Every error of cairn cluster check, except those on which another critical alert is based.
         expr: >-
           max by (job, namespace, code) (cairn_check_finding{severity="error", code!~"disk_full|disk_hangs|tier_records_refused|tier_segment_unreadable"})
-          unless on (job, namespace, code) (cairn_check_finding{code=~"leaderless|majority_lost|metadata_no_quorum|at_risk|log_full"}
+          unless on (job, namespace, code) (cairn_check_finding{code=~"leaderless|majority_lost|metadata_no_quorum|at_risk|log_full|partitions_held"}
           and on (job, namespace) ALERTS{alertname=~"Cairn.*WithoutLeader|CairnLogFull|CairnDiskFull|CairnDiskHangs", alertstate="firing"})
           or max by (job, namespace, code) (max_over_time(cairn_check_finding{severity="error"}[5m]))
           and on (job, namespace, code) ALERTS{alertname="CairnClientsAffected", alertstate="firing"}

@@ -128,6 +128,8 @@ def incident_cases():
     watched = during('cairn_group_lag_objective_seconds{group="g"}')
     incidents = [
         ("CairnPartitionsWithoutLeader", no_leaders | errors("leaderless", "metadata_no_quorum")),
+        ("CairnPartitionsWithoutLeader", no_leaders | errors("leaderless", "partitions_held")),
+        ("CairnClientsAffected", watched | errors("partitions_held")),
         ("CairnLogFull", during("cairn_log_full", "cairn_partitions_at_risk") | errors("log_full", "at_risk")),
         ("CairnDiskFull", during("cairn_log_full") | errors("log_full", "disk_full")),
         ("CairnGroupLate", watched | alarms("lag_objective", "stopped", "retries_unread")),

@@ -306,6 +306,46 @@ static void a_held_partition_makes_no_group_look_stalled(void **state)
     }
 }
 
+/* The lag monitor does not run in simulations, so a request must evaluate the group. */
+static void evaluate(const char *group)
+{
+    Cairn__Native__GroupLagRequest m = CAIRN__NATIVE__GROUP_LAG_REQUEST__INIT;
+
+    m.groups = &(char *){TEXT(group)};
+    m.n_groups = 1;
+    assert_int_equal(call_at(coordinator_of(group), CALL_GROUP_LAG, &m), 0);
+}
+
+static void a_hold_without_progress_is_an_error_for_watched_groups(void **state)
+{
+    const char *error = "The watched group \"fast\" cannot read";
+
+    set_config("group.fast.lag.objective.seconds", "10");
+    set_config("group.g.lag.objective.seconds", "10");
+    begin_hold();
+    commit("fast", 0, 10);
+    commit("unwatched", 0, 10);
+    assert_true(is_held_later());
+    evaluate("fast");
+    assert_false(has_finding("partitions_held", "The watched group", ""));
+    door_run(&d, 60000);
+    evaluate("fast");
+    evaluate("unwatched");
+    evaluate("g");
+    assert_true(has_finding("partitions_held", error, "alter t --release"));
+
+    /* "g" stops the hold, and its own objective pages for that. */
+    set_config("group.fast.lag.muted", "true");
+    assert_true(has_finding("group_lag_objective", "\"g\"", ""));
+    assert_false(has_finding("partitions_held", "The watched group", ""));
+    set_config("group.fast.lag.muted", "false");
+    assert_true(has_finding("partitions_held", error, ""));
+
+    commit("g", 0, 8);
+    door_run(&d, 2000);
+    assert_false(has_finding("partitions_held", "The watched group", ""));
+}
+
 static void retention_is_announced_before_it_deletes_held_records(void **state)
 {
     begin_hold();
@@ -421,6 +461,7 @@ int main(void)
         TEST(a_group_that_does_not_advance_is_named_until_the_release),
         TEST(deleting_the_group_ends_the_hold),
         TEST(a_held_partition_makes_no_group_look_stalled),
+        TEST(a_hold_without_progress_is_an_error_for_watched_groups),
         TEST(retention_is_announced_before_it_deletes_held_records),
         TEST(the_hold_goes_on_through_the_loss_of_each_node),
         TEST(the_ends_are_not_noted_directly_after_an_election),
