@@ -218,6 +218,7 @@ def commands(cluster, _folder):
     cairn.run("topic alter orders --partitions 4 --dry-run", says="--keep-order prevents that")
     add = "topic alter orders --partitions 4 --keep-order"
     cairn.run(f"{add} --dry-run", says="late for EVERY reader: by 6 min")
+    cairn.run(f"{add} --dry-run", says="next metadata refresh")
 
     config = {"bootstrap.servers": cluster.kafka_bootstrap(), "client.id": "sarama", "log_level": 0}
     producer = importlib.import_module("confluent_kafka").Producer(config)

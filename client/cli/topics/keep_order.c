@@ -94,6 +94,8 @@ static void print_preview(struct cli *cli, const Cairn__Native__AddHeldPartition
            "time that the slowest of these groups is behind.\n",
            100 * (request->partitions - preview->first_partition) / request->partitions,
            lag_duration(request->producer_wait_ms, text));
+    printf("Even after the hold has ended, a consumer reads the new partitions only after its next metadata refresh (5 "
+           "minutes by default).\n");
     printf("Producers are disconnected once, so that they learn the new count. Those without retries can fail "
            "records.\n");
     if (preview->retention_ms >= 0) {
