@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "client/cli/groups/held_topics.h"
 #include "client/cli/groups/transaction_waits.h"
 #include "client/cli/output/json.h"
 #include "client/src/admin_call.h"
@@ -200,6 +201,7 @@ void lag_status_print(struct cli *cli, const struct cairn_group_lag *lag)
     if (status->waits_for_transaction) {
         transaction_waits_print(cli, group);
     }
+    held_topics_print(cli, group);
     account_print(group->account);
     int64_t lost = status->lost_records - (group->account != NULL ? group->account->lost_dead_letters : 0);
     if (lost > 0) {
