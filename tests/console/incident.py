@@ -32,10 +32,10 @@ class Incident:
         scene.run("config alter group.charges.consumer.session.timeout.ms=1800000")
         self.heartbeat("charges")
 
-    def heartbeat(self, group, **values):
+    def heartbeat(self, group, topics="payments", **values):
         def accepted():
             with Native(self.s.nodes[1]) as client:
-                member = {"group": group, "member": "m", "topics": "payments", "rebalance_timeout_ms": 600000}
+                member = {"group": group, "member": "m", "topics": topics, "rebalance_timeout_ms": 600000}
                 return not client.ask("consumer_heartbeat", **member, **values).errors()
 
         wait_until(f"a heartbeat of {group} is accepted", accepted, LIMIT_S, 0.2)
@@ -163,6 +163,40 @@ class Incident:
         self.b.press("settlement")
         self.b.shows("Transactional ID", "settlement Ongoing")
 
+    def first_record_is_skipped_without_a_commit(self):
+        b, s = self.b, self.s
+        s.run("topic create orders --partitions 1")
+        s.run("config alter group.new.lag.objective.seconds=2 group.new.consumer.session.timeout.ms=1800000")
+        self.heartbeat("new", topics="orders")
+        s.run("group lag new")  # only records that arrive after the first evaluation count
+        s.write("orders", [{"value": "poison"}, {"value": "paid"}])
+        b.visit("groups/new")
+        b.shows("orders/0 has been stalled", "without a commit")
+        b.press("Show record")
+        b.shows("Partition 0, offset 0", "poison", where="section")
+        b.visit("groups/new")
+        b.press("Skip record")
+        b.shows("Choose where its consumers start", where="dialog")
+        b.fill("auto.offset.reset", "latest")
+        b.shows("Their position is not known", where="dialog")
+        check(not self.is_ready(), "a record can be skipped at an unknown position")
+        b.keys(Keys.UP)  # to "earliest"
+        b.shows("1 record, at offset 0", "poison", "Stop its 1 member first", where="dialog")
+        self.heartbeat("new", topics="orders", epoch=-1)
+        b.shows("To confirm", "--topic orders:0 --to-offset 1", where="dialog")
+        self.look("skip-first")
+        b.fill("To confirm", "new", enter=True)
+        b.shows("Skipped offset 0 of orders/0")
+        same("the offsets", [p["committed"] for p in s.api("groups/new")["offsets"]], [1])
+
+    def held_partitions_are_named(self):
+        s = self.s
+        s.run("topic alter orders --partitions 2 --keep-order --group new")
+        s.write("orders", [{"value": "held"}], "--partition 1")
+        s.commit("new", s.api("topics/orders")["id"], [1, 0])
+        for command in "lag", "describe":
+            s.run(f"group {command} new", says="The partitions of orders from 1 on are held")
+
 
 STEPS = [
     Incident.overview_prefers_watched_groups,
@@ -173,6 +207,8 @@ STEPS = [
     Incident.rewind_must_be_chosen_and_confirmed,
     Incident.slow_topic_has_a_rate,
     Incident.open_transaction_is_named,
+    Incident.first_record_is_skipped_without_a_commit,
+    Incident.held_partitions_are_named,
 ]
 
 
