@@ -156,6 +156,12 @@ static int plan_write(struct wal *wal, struct wal_plan *plan, struct wal_write *
         if (plan->cursor + PREFETCH_ENTRIES < write->n_entries) {
             prefetch_object(write->entries[plan->cursor + PREFETCH_ENTRIES], sizeof(struct entry));
         }
+        /* I8: these are not written. Planned, they would split the queue into padded flushes without content, which can
+         * use up the last file before the DROP records behind them. */
+        if (impl->op == WAL_OP_COPY && !wal_copy_counts(container_of(write, struct wal_copy, write), plan->cursor)) {
+            plan->dead_bytes += size;
+            continue;
+        }
         if (plan->records > 0 && (plan->bytes + size > limit || plan->directs + direct > WAL_FLUSH_DIRECTS_MAX)) {
             return ERR_BUSY;
         }

@@ -232,7 +232,7 @@ static void flush_next(struct wal *wal, uint16_t flags, bool may_inline)
         wal->stats.bytes_total += file->end - file->size;
         file->size = file->end;
     }
-    wal->queue_bytes -= plan.bytes < wal->queue_bytes ? plan.bytes : wal->queue_bytes;
+    wal->queue_bytes -= MIN(plan.bytes + plan.dead_bytes, wal->queue_bytes);
     if (list_empty(&wal->queue)) {
         wal->queue_bytes = 0;
     }
