@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include "proto/base/mutant.h"
 #include "raft/wal/wal_encode.h"
@@ -13,7 +14,8 @@ struct pool_job {
     char from[ENV_PATH_MAX]; /* a file to rename, or "" */
     char to[ENV_PATH_MAX];   /* its new name, or the file to create; "": delete @from */
     uint64_t size;
-    bool make;
+    bool make;               /* prepare: allocate @size, in a new file or by extending @from */
+    bool is_last_resort;     /* prepare: a file of the due size could not be made */
     bool zero_fill;
     struct wal_file *file;   /* prepare: the file to open; retire: the file to close */
     bool keeps;              /* retire: it has a place among the ready files */
@@ -41,10 +43,11 @@ static void pool_job_destroy(struct wal_job *base)
 
 static int make_file(struct env *env, const struct pool_job *job)
 {
+    unsigned create = job->from[0] == 0 ? ENV_OPEN_CREATE | ENV_OPEN_TRUNCATE : 0;
     struct env_file *file;
     int rv;
 
-    rv = env_file_open(env, job->to, ENV_OPEN_READ | ENV_OPEN_WRITE | ENV_OPEN_CREATE | ENV_OPEN_TRUNCATE, &file);
+    rv = env_file_open(env, job->to, ENV_OPEN_READ | ENV_OPEN_WRITE | create, &file);
     if (rv != 0) {
         return rv;
     }
@@ -62,7 +65,10 @@ static void prepare_run(struct env_work *work)
     struct env *env = job->job.wal->env;
     int rv;
 
-    rv = job->make ? make_file(env, job) : env_path_rename(env, job->from, job->to);
+    rv = job->from[0] != 0 ? env_path_rename(env, job->from, job->to) : 0;
+    if (rv == 0 && job->make) {
+        rv = make_file(env, job);
+    }
     if (rv == 0 && !MUTANT(FILE_NAME_NOT_SYNCED)) {
         rv = env_dir_sync(env, job->job.wal->dir);
     }
@@ -221,6 +227,26 @@ static bool may_take_ready(const struct wal *wal)
     return wal->n_ready > WAL_SPARE_FILES && wal->params.file_size_bytes == size && !wal->purge.avoids_reuse;
 }
 
+static void prepare(struct wal *wal, uint64_t size, bool reuses, bool is_last_resort);
+
+/* I8: the checkpoint has outgrown the spare file, and the disk has no room for a file of the due size. Only flushes can
+ * free space, so the log goes on in a smaller file, made of the spare one and most of the free space. The file system
+ * needs the rest for itself. */
+static void prepare_smaller(struct wal *wal, uint64_t free_bytes)
+{
+    uint64_t usual = wal->params.file_size_bytes;
+    uint64_t least = WAL_BLOCK_SIZE + 2 * (uint64_t)wal_checkpoint_size(wal->n_slots, wal->n_streamed) + usual / 2;
+
+    if (!release_purged(wal)) {
+        return;
+    }
+    uint64_t available = free_bytes / 8 * 7 / WAL_BLOCK_SIZE * WAL_BLOCK_SIZE + (wal->n_ready > 0 ? usual : 0);
+
+    if (available >= MAX(least, usual) && wal_file_size_due(wal) > usual) {
+        prepare(wal, MIN(available, wal_file_size_due(wal)), wal->n_ready > 0, true);
+    }
+}
+
 static void prepare_complete(struct wal_job *base)
 {
     struct pool_job *job = pool_job_of(base);
@@ -235,6 +261,8 @@ static void prepare_complete(struct wal_job *base)
             wal_prepare_next(wal); /* create a new file instead */
         } else if (job->status == ERR_NO_SPACE && may_take_ready(wal)) {
             wal_prepare_next(wal); /* use the spare file */
+        } else if (job->status == ERR_NO_SPACE && wal->stalled && !job->is_last_resort) {
+            prepare_smaller(wal, job->disk_free);
         }
         return; /* the tick tries again */
     }
@@ -264,20 +292,17 @@ uint64_t wal_start_bytes(const struct wal *wal)
     return WAL_FILE_SIZE_MIN + 8 * (uint64_t)wal_checkpoint_size(wal->n_slots, wal->n_streamed);
 }
 
-void wal_prepare_next(struct wal *wal)
+static void prepare(struct wal *wal, uint64_t size, bool reuses, bool is_last_resort)
 {
-    struct pool_job *job;
+    struct pool_job *job = calloc(1, sizeof(*job));
 
-    if (wal->next != NULL || wal->preparing || (wal->closing && !wal->stalled)) {
-        return;
-    }
-    job = release_purged(wal) ? calloc(1, sizeof(*job)) : NULL;
     if (job == NULL) {
         return; /* the tick tries again */
     }
     job->sequence = wal->file_sequence_last + 1;
-    job->make = !may_take_ready(wal);
-    job->size = job->make ? wal_file_size_due(wal) : wal->params.file_size_bytes;
+    job->make = !reuses || size > wal->params.file_size_bytes;
+    job->is_last_resort = is_last_resort;
+    job->size = size;
     job->file = wal_file_new(job->sequence, job->size);
     if (job->file == NULL) {
         free(job);
@@ -287,12 +312,12 @@ void wal_prepare_next(struct wal *wal)
     job->file->generation = env_random(wal->env);
     wal_file_set_salt(job->file, wal_salt(&wal->uuid, job->sequence, job->file->generation));
     wal_path(wal, "wal", job->sequence, job->to);
-    if (!job->make && !MUTANT(PURGE_MISSES_REUSED_FILES)) {
+    if (reuses && !MUTANT(PURGE_MISSES_REUSED_FILES)) {
         wal_purge_taint(wal, job->sequence); /* it keeps its old bytes until they are overwritten */
     }
-    if (!job->make) {
+    if (reuses) {
         wal_path(wal, "ready", wal->ready[--wal->n_ready], job->from);
-        wal->stats.bytes_total -= job->size; /* until it is renamed */
+        wal->stats.bytes_total -= wal->params.file_size_bytes; /* until it is renamed */
     }
     /* Zero-filled files make small flushes twice as fast, but filling them costs disk and CPU time. So this is not done
      * while files fill quickly: flushes are then large, and gain little from it (measured: 155 MB/s with, 285 MB/s
@@ -301,6 +326,16 @@ void wal_prepare_next(struct wal *wal)
     job->file->was_written = job->zero_fill || !job->make;
     wal->preparing = true;
     wal_job_start(wal, &job->job, prepare_run, prepare_complete, pool_job_destroy);
+}
+
+void wal_prepare_next(struct wal *wal)
+{
+    if (wal->next != NULL || wal->preparing || (wal->closing && !wal->stalled) || !release_purged(wal)) {
+        return;
+    }
+    bool reuses = may_take_ready(wal);
+
+    prepare(wal, reuses ? wal->params.file_size_bytes : wal_file_size_due(wal), reuses, false);
 }
 
 /* ---- retiring ---------------------------------------------------------------------------------------------------- */

@@ -524,6 +524,54 @@ static void a_full_disk_uses_the_spare_file_although_many_groups_ask_for_a_large
     fx_free(&fx);
 }
 
+/* The checkpoint needs files of four times the usual size. The log waits for one, and then all its entries die. */
+static void free_dead_files_with(uint64_t free_bytes)
+{
+    struct fx_write *w;
+    uint64_t next = 1;
+    struct fx fx;
+
+    fx_init(&fx, 46);
+    fx.params.file_size_bytes = WAL_FILE_SIZE_MIN;
+    fx_open(&fx);
+    fx_settle(&fx);
+    for (uint64_t group = 1; wal_file_size_due(fx.wal) < 4 * fx.params.file_size_bytes; group++) {
+        fx_create(&fx, group, 11, true);
+    }
+    for (; next < 200; next += 10) {
+        fx_append(&fx, 1, next, 10, 1, 5000);
+    }
+    fx_settle(&fx);
+    sim_node_set_disk_size(fx.node, 1); /* whatever the log frees is taken by another program */
+    while ((w = fx_append_start(&fx, 1, next, 1, 1, 20000), fx_settle(&fx), w->done)) {
+        fx_write_free(w);
+        next++;
+    }
+    assert_true(fx.wal->stalled);
+    assert_int_equal(fx.wal->n_ready, WAL_SPARE_FILES);
+    fx_trim(&fx, 1, next);
+
+    uint64_t full_bytes = fx_stats(&fx).bytes_total;
+
+    assert_true(free_bytes < wal_file_size_due(fx.wal));
+    sim_node_set_disk_size(fx.node, sim_node_disk_used(fx.node) + free_bytes);
+    fx_settle(&fx);
+    assert_true(w->done);
+    fx_write_free(w);
+    fx_settle(&fx);
+    assert_true(fx_stats(&fx).bytes_total < full_bytes / 2);
+    fx_reopen(&fx);
+    assert_int_equal(fx.recovery.groups_damaged, 0);
+    fx_assert_log(&fx, 1, next, next);
+    fx_free(&fx);
+}
+
+static void dead_files_are_freed_although_no_file_of_the_due_size_fits(void **state)
+{
+    free_dead_files_with(250U << 10); /* with the spare file, it is enough for the due size */
+    free_dead_files_with(60U << 10);  /* neither alone holds the checkpoint */
+}
+
 static void what_a_recycled_file_held_before_is_refused(void **state)
 {
     struct fx fx;
@@ -653,6 +701,7 @@ int main(void)
         cmocka_unit_test(neither_starting_nor_freeing_needs_new_space),
         cmocka_unit_test(a_log_that_waits_for_space_closes_without_its_queue),
         cmocka_unit_test(a_full_disk_uses_the_spare_file_although_many_groups_ask_for_a_larger_one),
+        cmocka_unit_test(dead_files_are_freed_although_no_file_of_the_due_size_fits),
         cmocka_unit_test(what_a_recycled_file_held_before_is_refused),
         cmocka_unit_test(the_cache_is_bounded_and_misses_are_counted),
         cmocka_unit_test(a_file_is_not_recycled_under_a_reader),
