@@ -280,9 +280,9 @@ void coordinator_fetch(struct coordinator *c, uint64_t now_ms, struct coordinato
         coordinator_end(c, NULL);
         return;
     }
-    /* Tools reset the partitions in this list, and a later start offset would undo that for the others. A report of the
-     * lag changes nothing. */
-    if (f->all && !f->unchecked) {
+    /* Tools reset the partitions in this list, and a later start offset would undo that for the others. The nodes' own
+     * jobs, which have no connection, change nothing. */
+    if (f->all && f->request.connection != 0) {
         group_resume_added_partitions(c, f->group);
     }
     rv = coordinator_confirm(c, &f->request);
