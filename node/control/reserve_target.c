@@ -93,7 +93,7 @@ static bool waits_for_cleaner(const struct reservation *r, const struct disk_fil
     uint64_t peak_bytes = disk->used_bytes + disk->reserved_bytes + r->copy.bytes;
 
     if (r->copy.max_percent == 100 || peak_bytes <= disk->limit_bytes / 100 * r->copy.max_percent ||
-        MUTANT(COPIES_OUTRUN_CLEANER)) {
+        MUTANT(COPIES_OUTRUN_CLEANER) || MUTANT(ROOM_PROMISED_TWICE)) {
         return false;
     }
     return disk->reserved_bytes > 0 || disk->is_cleaner_behind;
