@@ -40,7 +40,7 @@ const struct command command_erase_confirm = {
     .name = "erase confirm",
     .summary = "Dismiss the warning about erasures that a restore could not apply to a topic",
     .operands = "TOPIC",
-    .examples = "  cairn erase confirm orders --request 481516234299\n",
+    .examples = "  cairn erase confirm orders\n  cairn erase confirm orders --request 481516234299\n",
     .notes =
         "This erases nothing. It ends the finding erasure_not_restored, and is recorded in the audit log. Repeating a "
         "request with \"cairn erase key\" ends the finding too.",
