@@ -4,7 +4,7 @@ import re
 import shutil
 
 from cluster import PORTS, Cluster, check, free_ports, wait_until
-from disks import LIMIT_S, Writer
+from disks import LIMIT_S, Writer, places
 
 TOPICS = ["__consumer_offsets", "t"]
 PARTITIONS = 16 + 2
@@ -19,6 +19,8 @@ def start(env, cluster):
     cairn.write("t", "one", "two")
     cairn.run(f"--timeout {LIMIT_S}s group reset-offsets g --topic t --to-latest --execute")
     wait_replicas(cairn, [1, 2, 3])
+    # A replica that lacks only the last moments counts as in sync.
+    wait_until("every log has the records", lambda: all(any(places(n, "two")) for n in cluster.running()), LIMIT_S)
     return cairn
 
 
