@@ -463,7 +463,8 @@ static void endure(struct partial *p)
     const struct scene *scene = p->scene;
     uint64_t leads_until_ns = scene->leads_until_ns != 0 ? scene->leads_until_ns : WRITE_LIMIT_NS;
 
-    if (scene->finding != NULL) {
+    /* Only clients that are sent to the victim can refute the probes, so that their failure stays a note. */
+    if (scene->finding != NULL || (scene->note != NULL && scene->has_kafka_client)) {
         await(p, finds_loaded_victim, "no partition has a settled leader");
     }
     p->revoke_at_ns = fleet_draw(c, 0, 1) * REVOKE_AT_NS;
