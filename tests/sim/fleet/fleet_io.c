@@ -130,10 +130,13 @@ static bool strike(struct fleet_node *n, const struct stream *s)
     return true;
 }
 
-/* Only the runs of fleet_bank.h have Kafka clients. They kill nodes themselves, and have no other I/O faults. */
+/* The runs of fleet_bank.h kill nodes themselves, and have no other I/O faults. A scene of fleet_full.c requires that
+ * all replicas catch up, so these faults end before it, like the others. */
 static bool strikes_delegate(struct fleet_node *n, uint32_t ppm)
 {
-    return n->cluster->workload.healed_ns == 0 && sim_rng_chance(&n->io.rng, ppm);
+    struct fleet *c = n->cluster;
+
+    return c->workload.healed_ns == 0 && (c->full == NULL || faults_strike(c)) && sim_rng_chance(&n->io.rng, ppm);
 }
 
 static void stall_hub(struct sim_world *world, void *data)
