@@ -230,7 +230,7 @@ static void visit(struct fetch_set *set, struct fetch_cursor *c)
     if (c->read != NULL && set->state != FETCH_SET_WAITING) {
         return;
     }
-    if (c->read != NULL || !may_serve(p, c)) {
+    if (c->read != NULL || p == NULL || !may_serve(p, c)) {
         begin_read(set, c);
     } else if (p->replica.leading) {
         visit_leader(set, c, p);

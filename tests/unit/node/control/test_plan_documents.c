@@ -119,7 +119,7 @@ static unsigned percent_on_two_triples(void)
         const ModelPartition *p = model.partitions[i];
         count += (model_holds(p, 1) + model_holds(p, 2) + model_holds(p, 3)) % 3 == 0;
     }
-    return (unsigned)(100 * count / model.n_partitions);
+    return model.n_partitions == 0 ? 100 : (unsigned)(100 * count / model.n_partitions);
 }
 
 /* How many other nodes have a replica of a partition that @leader leads. */
