@@ -78,7 +78,8 @@ static struct partition_status *longest_wait(const struct service *s, const stru
     if (metadata_fsm_version(service_metadata(s)) < DEADLINES_VERSION) {
         return NULL; /* an older program would take the notice for a warning */
     }
-    for (struct partition_status *p = g->partitions; p < g->partitions + g->n_partitions; p++) {
+    for (size_t i = 0; i < g->n_partitions; i++) {
+        struct partition_status *p = &g->partitions[i];
         if (waited_ms(p) >= LAG_MONITOR_MS / 2 && (longest == NULL || waited_ms(p) > waited_ms(longest))) {
             longest = p;
         }
