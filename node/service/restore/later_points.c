@@ -16,7 +16,12 @@ struct reading {
     size_t n_left; /* of these requests, which are handled newest first */
 };
 
-static const struct task_kind reading_kind = {.size = sizeof(struct reading)};
+static void reading_stop(struct task *t)
+{
+    source_cancel(&((struct reading *)t->state)->footer); /* it still has the last footer */
+}
+
+static const struct task_kind reading_kind = {.size = sizeof(struct reading), .stop = reading_stop};
 
 static bool is_lasting(int status)
 {
