@@ -160,7 +160,8 @@ void oracle_check_restored_erasures(struct oracle *o, const struct restored_part
     const struct history *h = oracle_history(o, p->source_group);
     const struct history_erasure *unknown = NULL; /* spares the search for each of its records */
 
-    for (const struct seen_record *got = restored.items; got < restored.items + restored.n; got++) {
+    for (size_t i = 0; i < restored.n; i++) {
+        const struct seen_record *got = &restored.items[i];
         const struct history_record *r = &h->records[history_find(h, got->offset)];
         if (r == h->records + h->n || !is_erasable(p, r) || r->erasure == unknown) {
             continue;
