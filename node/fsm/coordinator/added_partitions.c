@@ -240,15 +240,53 @@ void group_start_added_partitions(struct coordinator *c, struct live_group *g)
 }
 
 /* The group was stopped, perhaps to be deployed with more consumers. Its offsets say which topics it has read. */
+static bool is_stopped(const struct saved_group *saved)
+{
+    return saved != NULL && saved->n_members == 0 && saved->generation != 0;
+}
+
 void group_resume_added_partitions(struct coordinator *c, const char *id)
 {
     const struct saved_group *saved = consumer_groups_find(c->fsm, id);
     const struct named_addition *a;
 
-    if (saved == NULL || saved->n_members > 0 || saved->generation == 0) {
+    if (!is_stopped(saved)) {
         return;
     }
     for (size_t age = 0; (a = addition_after(c, saved->revision, age)) != NULL; age++) {
         start_partitions(c, saved, &a->added);
     }
+}
+
+static int list_partitions(const struct coordinator *c, const struct saved_group *saved,
+                           const struct partition_addition *added, struct coordinator_fetch *f)
+{
+    struct coordinator_part *parts = realloc(f->parts, (f->n_parts + added->end - added->begin) * sizeof *parts);
+
+    if (parts == NULL) {
+        return ERR_NOMEM;
+    }
+    f->parts = parts;
+    for (int32_t i = (int32_t)added->begin; i < (int32_t)added->end; i++) {
+        if (consumer_groups_offset(saved, &added->topic, i) == NULL) {
+            parts[f->n_parts++] = (struct coordinator_part){
+                .topic = added->topic, .partition = i, .leader_epoch = -1, .metadata_out = blob_acquire(c->none)};
+        }
+    }
+    return 0;
+}
+
+int group_list_start_offsets(const struct coordinator *c, const struct saved_group *saved, struct coordinator_fetch *f)
+{
+    const struct named_addition *a;
+
+    if (!is_stopped(saved)) {
+        return 0;
+    }
+    for (size_t age = 0; (a = addition_after(c, saved->revision, age)) != NULL; age++) {
+        if (group_has_committed(saved, &a->added.topic) && list_partitions(c, saved, &a->added, f) != 0) {
+            return ERR_NOMEM;
+        }
+    }
+    return 0;
 }

@@ -225,8 +225,11 @@ void coordinator_expire(struct coordinator *c);
 
 /* Call it before g->revision rises to that of c->replaced, ... */
 void group_start_added_partitions(struct coordinator *c, struct live_group *g);
-/* ... and this when the group @id gets its first member, or a client lists its offsets. */
+/* ... and this when the group @id gets its first member. */
 void group_resume_added_partitions(struct coordinator *c, const char *id);
+/* Appends to f->parts the offsets that it would store for @saved, which may be NULL. Errors: ERR_NOMEM. */
+int group_list_start_offsets(const struct coordinator *c, const struct saved_group *saved,
+                             struct coordinator_fetch *f) MUST_USE;
 /* Whether the sender of @f starts at the beginning of @part, in which @g has no offset. True at most once. */
 bool group_take_offer(const struct coordinator *c, struct live_group *g, const struct coordinator_fetch *f,
                       const struct coordinator_part *part);

@@ -280,11 +280,6 @@ void coordinator_fetch(struct coordinator *c, uint64_t now_ms, struct coordinato
         coordinator_end(c, NULL);
         return;
     }
-    /* Tools reset the partitions in this list, and a later start offset would undo that for the others. The nodes' own
-     * jobs, which have no connection, change nothing. */
-    if (f->all && f->request.connection != 0) {
-        group_resume_added_partitions(c, f->group);
-    }
     rv = coordinator_confirm(c, &f->request);
     if (rv != 0) {
         coordinator_answer(c, NULL, &f->request, rv == ERR_NOMEM ? ERR_NOMEM : ERR_NOT_COORDINATOR);
@@ -356,6 +351,12 @@ void coordinator_fetch_confirmed(struct coordinator *c, struct coordinator_fetch
             f->parts[f->n_parts] = (struct coordinator_part){.topic = o->topic, .partition = o->partition};
             fill_part(&f->parts[f->n_parts++], o);
         }
+    }
+    /* Tools reset only the partitions in this list, so it has the added ones too. Lag reports and the nodes' own jobs,
+     * which have no connection, get only what is stored. */
+    if (f->all && !f->unchecked && f->request.connection != 0 && group_list_start_offsets(c, saved, f) != 0) {
+        coordinator_answer(c, NULL, &f->request, ERR_NOMEM);
+        return;
     }
     for (uint32_t i = 0; saved != NULL && !f->all && i < f->n_parts; i++) {
         o = consumer_groups_offset(saved, &f->parts[i].topic, f->parts[i].partition);

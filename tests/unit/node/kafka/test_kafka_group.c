@@ -571,8 +571,8 @@ static void commit_as_member(const char *group, const char *member, int32_t gene
     assert_int_equal(codes[0], 0);
 }
 
-/* The number of partitions of "t" in the list of all offsets of @group. */
-static int32_t count_offsets(const char *group)
+/* The partitions of "t" in the list of all offsets of @group. */
+static struct kafka_offset_fetch_response_topic list_offsets(const char *group)
 {
     struct kafka_offset_fetch_request m;
     struct kafka_offset_fetch_response r;
@@ -582,7 +582,7 @@ static int32_t count_offsets(const char *group)
     m.topics_count = -1;
     kafka_door_ask(&k, KAFKA_API_OFFSET_FETCH, 7, &m, &r);
     assert_int_equal(r.error_code, 0);
-    return r.topics_count == 0 ? 0 : r.topics[0].partitions_count;
+    return r.topics_count == 0 ? (struct kafka_offset_fetch_response_topic){0} : r.topics[0];
 }
 
 static void only_a_group_that_commits_keeps_its_start_in_a_recreated_topic(void **state)
@@ -600,22 +600,56 @@ static void only_a_group_that_commits_keeps_its_start_in_a_recreated_topic(void 
         assert_int_equal(committed("service", 1), 0);
         assert_int_equal(ask_leave(3, "service", member), 0);
         hold_both_topics("listener", member);
-        assert_int_equal(count_offsets("listener"), 0);
+        assert_int_equal(list_offsets("listener").partitions_count, 0);
         assert_int_equal(committed("listener", 1), run == 0 ? 0 : -1);
         assert_int_equal(ask_leave(3, "listener", member), 0);
     }
 }
 
+static void reset_offset(const char *group, int32_t partition, int64_t offset)
+{
+    struct kafka_offset_commit_request_partition part;
+    struct kafka_offset_commit_request m;
+    struct kafka_offset_commit_response r;
+
+    kafka_offset_commit_request_partition_init(&part);
+    part.partition_index = partition;
+    part.committed_offset = offset;
+    kafka_offset_commit_request_init(&m);
+    m.group_id = kafka_string(group);
+    m.topics = &(struct kafka_offset_commit_request_topic){
+        .name = kafka_string("t"), .partitions = &part, .partitions_count = 1};
+    m.topics_count = 1;
+    kafka_door_ask(&k, KAFKA_API_OFFSET_COMMIT, 7, &m, &r);
+    assert_int_equal(r.topics[0].partitions[0].error_code, 0);
+}
+
 /* Kafka's tools take the partitions of a reset from that list. */
-static void a_stopped_group_lists_an_added_partition(void **state)
+static void a_stopped_group_lists_added_partitions_but_stores_nothing(void **state)
 {
     char member[CONSUMER_MEMBER_ID_MAX + 1];
 
     commit_as_member("g", member, subscribe("g", 't', member));
     assert_int_equal(ask_leave(3, "g", member), 0);
-    assert_int_equal(count_offsets("g"), 2);
+    assert_int_equal(list_offsets("g").partitions_count, 2);
     grow_topic(5);
-    assert_int_equal(count_offsets("g"), 3);
+    grow_topic(7);
+    struct kafka_offset_fetch_response_topic listed = list_offsets("g");
+    assert_int_equal(listed.partitions_count, 5);
+    for (int32_t i = 2; i < listed.partitions_count; i++) {
+        assert_int_equal(listed.partitions[i].partition_index, i + 2);
+        assert_int_equal(listed.partitions[i].committed_offset, 0);
+    }
+    assert_int_equal(committed("g", 4), -1);
+
+    reset_offset("g", 5, 9);
+    listed = list_offsets("g");
+    assert_int_equal(listed.partitions_count, 5);
+    assert_int_equal(listed.partitions[3].committed_offset, 9);
+    subscribe("g", 't', member);
+    assert_int_equal(committed("g", 4), 0);
+    assert_int_equal(committed("g", 5), 9);
+    assert_int_equal(committed("g", 6), 0);
 }
 
 static void only_groups_that_commit_in_a_topic_start_added_partitions_at_the_beginning(void **state)
@@ -692,7 +726,7 @@ static void a_running_group_without_commits_starts_an_added_partition_at_the_beg
     hold_partition(member, 4);
     assert_int_equal(monitored(4), -1);
     assert_int_equal(committed("g", 4), 0);
-    assert_int_equal(count_offsets("g"), 0);
+    assert_int_equal(list_offsets("g").partitions_count, 0);
     hold_partition(member, 4);
     assert_int_equal(committed("g", 4), -1);
 
@@ -743,7 +777,7 @@ int main(void)
         ONE(a_client_may_hang_up_while_it_waits),
         ONE(a_group_starts_at_the_beginning_of_each_recreated_topic),
         ONE(only_a_group_that_commits_keeps_its_start_in_a_recreated_topic),
-        ONE(a_stopped_group_lists_an_added_partition),
+        ONE(a_stopped_group_lists_added_partitions_but_stores_nothing),
         ONE(a_running_group_without_commits_starts_an_added_partition_at_the_beginning_once),
         ONE(a_member_that_has_long_held_an_added_partition_does_not_go_back),
         ONE(only_groups_that_commit_in_a_topic_start_added_partitions_at_the_beginning),
