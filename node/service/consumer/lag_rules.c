@@ -19,7 +19,7 @@ void lag_verdict_add(struct lag_verdict *sum, const struct lag_verdict *v)
     sum->status = MAX(sum->status, v->status);
     sum->incomplete |= v->incomplete;
     sum->waits_for_transaction |= v->waits_for_transaction;
-    if (sum->incomplete && sum->status == LAG_KEEPING_UP) {
+    if (sum->incomplete && (sum->status == LAG_KEEPING_UP || sum->status == LAG_WAITING)) {
         sum->status = LAG_UNKNOWN;
     }
     sum->alarms |= v->alarms;

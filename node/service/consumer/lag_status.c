@@ -441,10 +441,10 @@ static struct lag_verdict judge(struct group_status *g, const struct lag_group_s
     p->unknown_end = g->missing && part->role == LAG_ROLE_RETRY && !part->queue.exists ? part->offset : 0;
     lag_add_loss(&g->history, &p->history, &sample, &v);
     v.incomplete = part->error != 0;
-    note_open_transaction(g, part, &v);
     if (v.status == LAG_KEEPING_UP && v.lost > 0 && part->offset < part->log_start) { /* deletion has removed its lag */
         v.status = g->history.running ? LAG_FALLING_BEHIND : LAG_STOPPED;
     }
+    note_open_transaction(g, part, &v); /* last, because "waiting" must hide no worse status */
     return v;
 }
 

@@ -449,6 +449,20 @@ static void group_behind_an_open_transaction_says_so(void **state)
     assert_false(lag_of("g")->status->waits_for_transaction);
 }
 
+static void open_transaction_does_not_hide_that_a_group_was_overtaken(void **state)
+{
+    int32_t epoch = join("g", "t", false);
+
+    set_config("group.lag.tolerance.seconds", "10");
+    write_records(&topic, 0, 5);
+    write_transaction_within(SESSION_MS, false);
+    commit_as("g", "m", epoch, 2);
+    delete_records(5);
+    door_run(&d, 70000);
+    assert_string_equal(lag_of("g")->status->status, "falling_behind");
+    assert_true(lag_of("g")->status->waits_for_transaction);
+}
+
 static void stall_soon_after_the_start_is_a_warning(void **state)
 {
     int32_t epoch = join("g", "t", false);
@@ -1234,6 +1248,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(stalled_partition_names_its_member_unless_muted, open_monitored, close_all),
         cmocka_unit_test_setup_teardown(mute_ends_by_itself_and_is_a_note_if_it_does_not, open_monitored, close_all),
         cmocka_unit_test_setup_teardown(group_behind_an_open_transaction_says_so, open_monitored, close_all),
+        cmocka_unit_test_setup_teardown(open_transaction_does_not_hide_that_a_group_was_overtaken, open_monitored,
+                                        close_all),
         cmocka_unit_test_setup_teardown(stall_soon_after_the_start_is_a_warning, open_monitored, close_all),
         cmocka_unit_test_setup_teardown(forecast_follows_retention_by_age_and_by_size, open_monitored, close_all),
         cmocka_unit_test_setup_teardown(markers_and_aborted_records_at_the_end_are_neither_lag_nor_loss, open_monitored,

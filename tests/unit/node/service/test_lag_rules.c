@@ -631,6 +631,21 @@ static void member_that_hangs_on_the_last_record_is_stalled(void **state)
     assert_int_equal(w.last.loss_in_ms, w.retention_ms - w.last.behind_ms);
 }
 
+static void open_transaction_does_not_hide_a_partition_without_a_leader(void **state)
+{
+    const struct lag_verdict waiting = {.status = LAG_WAITING, .waits_for_transaction = true};
+    const struct lag_verdict leaderless = {.status = LAG_UNKNOWN, .incomplete = true};
+    struct lag_verdict sum = LAG_VERDICT_NONE;
+
+    lag_verdict_add(&sum, &waiting);
+    assert_int_equal(sum.status, LAG_WAITING);
+    lag_verdict_add(&sum, &leaderless);
+    assert_int_equal(sum.status, LAG_UNKNOWN);
+    lag_verdict_add(&sum, &waiting);
+    assert_int_equal(sum.status, LAG_UNKNOWN);
+    assert_true(sum.waits_for_transaction);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -668,6 +683,7 @@ int main(void)
         cmocka_unit_test_setup(group_that_pauses_is_not_catching_up, setup),
         cmocka_unit_test_setup(two_replays_are_no_alarm, setup),
         cmocka_unit_test_setup(new_coordinator_counts_a_stall_from_the_last_commit, setup),
+        cmocka_unit_test(open_transaction_does_not_hide_a_partition_without_a_leader),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
