@@ -5,6 +5,7 @@
 #include <sys/param.h>
 
 #include "proto/base/heal_wait.h"
+#include "proto/plan/placement.h"
 
 typedef Cairn__Native__SurveyNode Node;
 typedef Cairn__Native__SurveyPartition Partition;
@@ -14,16 +15,6 @@ struct down_nodes {
     uint32_t ids[PLAN_NODES_MAX];
     size_t n;
 };
-
-static bool has_id(const uint32_t *ids, size_t n, uint32_t id)
-{
-    for (size_t i = 0; i < n; i++) {
-        if (ids[i] == id) {
-            return true;
-        }
-    }
-    return false;
-}
 
 static bool is_down(const Node *n)
 {
@@ -64,7 +55,7 @@ static void stop_nodes(struct node_loss *loss, const Cairn__Native__SurveyRespon
 static bool loses_replica(const Partition *p, const struct down_nodes *down)
 {
     for (size_t i = 0; i < p->n_origin; i++) {
-        if (has_id(down->ids, down->n, p->origin[i])) {
+        if (placement_has_node(down->ids, down->n, p->origin[i])) {
             return true;
         }
     }
@@ -79,8 +70,8 @@ static enum node_loss_effect stop_replicas(Partition *p, const struct down_nodes
     size_t majority = p->n_origin / 2 + 1;
 
     for (size_t i = 0; i < p->n_origin && i < PLAN_NODES_MAX; i++) {
-        bool is_in_sync = !p->led || has_id(p->level, p->n_level, p->origin[i]);
-        if (is_in_sync && !has_id(down->ids, down->n, p->origin[i])) {
+        bool is_in_sync = !p->led || placement_has_node(p->level, p->n_level, p->origin[i]);
+        if (is_in_sync && !placement_has_node(down->ids, down->n, p->origin[i])) {
             left[n_left++] = p->origin[i];
         }
     }
@@ -90,7 +81,8 @@ static enum node_loss_effect stop_replicas(Partition *p, const struct down_nodes
         p->bytes = p->disk_bytes = p->uploaded_bytes = 0;
         return NODE_LOSS_OFFLINE;
     }
-    if (!has_id(left, n_left, p->leader_node)) { /* any may win the election. The factor scatters consecutive ids */
+    if (!placement_has_node(left, n_left,
+                            p->leader_node)) { /* any may win the election. The factor scatters consecutive ids */
         p->leader_node = left[(p->group * UINT64_C(0x9e3779b97f4a7c15) >> 32) % n_left];
     }
     return n_left == majority ? NODE_LOSS_NO_SPARE : NODE_LOSS_HARMLESS;

@@ -59,16 +59,6 @@ static uint32_t in_rack(const struct placement_node *nodes, uint32_t node, const
     return count;
 }
 
-static bool has(const uint32_t *replicas, uint32_t n, uint32_t node)
-{
-    for (uint32_t i = 0; i < n; i++) {
-        if (replicas[i] == node) {
-            return true;
-        }
-    }
-    return false;
-}
-
 uint32_t placement_best(const struct placement_node *nodes, uint32_t n, const uint32_t *others, uint32_t n_others,
                         uint64_t salt)
 {
@@ -79,7 +69,7 @@ uint32_t placement_best(const struct placement_node *nodes, uint32_t n, const ui
     for (uint32_t k = first; k < first + n; k++) {
         uint32_t i = k < n ? k : k - n;
         rank r = n_others == 0 ? first_rank(&nodes[i]) : replica_rank(&nodes[i], 0, false);
-        if (r > best_rank || has(others, n_others, i)) {
+        if (r > best_rank || placement_has_node(others, n_others, i)) {
             continue; /* even in a rack of its own; comparing the racks takes longer */
         }
         if (n_others > 0) {
@@ -284,7 +274,7 @@ static bool can_replace(const struct placement_node *nodes, const uint32_t *repl
     uint32_t others[PLACEMENT_REPLICAS_MAX];
 
     list_others(replicas, replication, r, others);
-    return !has(replicas, replication, node) && state_rank(&nodes[node]) == state_rank(own) &&
+    return !placement_has_node(replicas, replication, node) && state_rank(&nodes[node]) == state_rank(own) &&
            nodes[node].room == own->room && nodes[node].drained == own->drained &&
            in_rack(nodes, node, others, replication - 1) <= in_rack(nodes, replicas[r], others, replication - 1);
 }

@@ -7,6 +7,7 @@
 #define CAIRN_PLAN_PLACEMENT_H
 
 #include <stdbool.h>
+#include <stddef.h>
 #include <stdint.h>
 
 #include "proto/base/node_rank.h"
@@ -26,6 +27,16 @@ struct placement_node {
     uint32_t topic_replicas;
     uint32_t topic_leaders;
 };
+
+static inline bool placement_has_node(const uint32_t *nodes, size_t n, uint32_t node)
+{
+    for (size_t i = 0; i < n; i++) {
+        if (nodes[i] == node) {
+            return true;
+        }
+    }
+    return false;
+}
 
 /* ---- Single choices. They name a node by its position in @nodes, and count nothing. ---- */
 

@@ -7,6 +7,7 @@
 
 #include "proto/base/mutant.h"
 #include "proto/base/uuid.h"
+#include "proto/plan/placement.h"
 #include "proto/plan/plan_explain.h"
 
 #define MOVES_PER_S 8                    /* that a node finishes if there is nothing to copy */
@@ -16,14 +17,6 @@
 #define OLD_NODES_MARGIN_PERCENT 15 /* they do not know rebalance.margin.percent */
 
 /* ---- from the survey to the planner ------------------------------------------------------------------------------ */
-
-static bool has_node(const uint32_t *nodes, size_t n, uint32_t node)
-{
-    while (n > 0 && nodes[n - 1] != node) {
-        n--;
-    }
-    return n > 0;
-}
 
 static bool is_full(const Cairn__Native__SurveyNode *n)
 {
@@ -47,7 +40,7 @@ static void take_nodes(struct plan *plan, const Cairn__Native__SurveyResponse *s
     plan->n_nodes = s->n_nodes < PLAN_NODES_MAX ? (uint32_t)s->n_nodes : PLAN_NODES_MAX;
     for (uint32_t i = 0; i < plan->n_nodes; i++) {
         const Cairn__Native__SurveyNode *n = s->nodes[i];
-        bool removed = has_node(request->removed, request->n_removed, n->node);
+        bool removed = placement_has_node(request->removed, request->n_removed, n->node);
         plan->nodes[i] = (struct plan_node){.rack = set128_of(i),
                                             .usable = n->answered && !n->leaving && !removed,
                                             .down = !n->alive && !n->answered,
@@ -194,7 +187,7 @@ static void take_partition(struct plan *plan, const struct places *places, const
     set128_for_each (i, p->had) {
         struct plan_node *n = &plan->nodes[i];
         p->fixed |= !n->usable && !n->leaving;
-        if (!has_node(from->origin, from->n_origin, s->nodes[i]->node)) {
+        if (!placement_has_node(from->origin, from->n_origin, s->nodes[i]->node)) {
             n->log_bytes += MIN((int64_t)from->left_bytes, plan_log_bytes(p)); /* on its way */
         } else if (!is_full(s->nodes[i])) {
             n->log_bytes = MAX(n->log_bytes - (int64_t)from->uploaded_bytes, 0);
