@@ -47,8 +47,9 @@
  * worker dies, or loses its connection to the leader, before the acknowledgement is durable.
  *
  * The worker begins a job only if it can expect to finish it: its lock is valid by the clock, and results are being
- * written. Whatever stops or fails a job is reported with its topic, partition, offset and cause: as
- * CAIRN_EVENT_JOB_TROUBLE if the client has a callback for events, and otherwise on standard error.
+ * written. A failed result or acknowledgement, a lost lock and an overdue job are reported with the job's topic,
+ * partition, offset and cause: as CAIRN_EVENT_JOB_TROUBLE if the client has a callback for events, and otherwise on
+ * standard error. A crash of the worker is not reported.
  *
  * This needs a cluster that is finalized at release 0.7.0. With older nodes the worker runs, but a change of leader can
  * repeat and reorder jobs, prefetched jobs lose an attempt at a stop, and a job that crashes the worker can use up the

@@ -1,11 +1,19 @@
 /* The results of a worker's jobs, from cairn_job_send() until they are durable.
  *
  * The work of a job cannot be undone, so its results are kept and sent again for as long as the cause of their failure
- * may pass. Meanwhile the worker begins no other job. The results also go on after the job's lock has ended, because
- * only a written result shows that the outage is over, and the job's acceptance then still counts.
+ * may pass. They also go on after the job's lock has ended, because only a written result shows that the outage is
+ * over, and the job's acceptance then still counts. While a result is failing or overdue, no other job begins.
  *
- * A topic that is missing or forbidden may concern all jobs, or only one whose record names it. Only other jobs can
- * show which. So such a job waits and counts against the concurrency, and its attempt fails once others have succeeded.
+ * A topic that is missing or forbidden is an exception. It may concern all jobs, or only one whose record names it, and
+ * only other jobs can show which. So such a job waits and counts against the concurrency, and others still begin. If
+ * waiting jobs fill the concurrency, one more begins after each pause, as a probe.
+ *
+ * At each such refusal, blame_job() decides whether the job's attempt fails or the job waits. A job has succeeded if it
+ * has ended with all its results written. The attempt fails in two cases:
+ * 1. A job that began after the result was made has succeeded, and the topic has taken no result since it was made.
+ *    The topic then counts as one that has never taken a result.
+ * 2. The topic has never taken a result from this worker, and any job has succeeded. Between two successes, this fails
+ *    at most FAILED_FIRST_JOBS_MIN first attempts, or the concurrency if that is more. Later attempts have no limit.
  *
  * A node refuses a whole batch for one bad record. The results of such a batch are sent again one by one, so that only
  * the bad one fails. */
@@ -249,8 +257,7 @@ static void await_topic(struct job_result *result, int error, const char *text)
     result->is_refused = true;
 }
 
-/* The topic has refused @result. True: other jobs show that this is no outage, and the refusal is noted as the job's.
- */
+/* The topic has refused @result. True: the attempt fails, in one of the two cases at the top of this file. */
 static bool blame_job(const struct job_result *result)
 {
     const struct job *job = result->job;
