@@ -8,8 +8,8 @@
 json_t *throttle_stays(uint64_t bytes_per_s);
 /* An array with a warning for each throttle that limits a copy now. @s has findings. Older nodes report none. */
 json_t *throttle_warnings(const struct cairn_survey *s);
-/* Asks the cluster, and prints these warnings. @progress is cleared first, and may be NULL. Does nothing with --json.
- * Returns whether it has printed any. */
+/* Asks the cluster, and passes these warnings to cli_warn(). @progress is cleared first, and may be NULL. Returns
+ * whether there were any. */
 bool throttle_warn(struct cli *cli, struct progress *progress);
 
 /* For a command that waits for copies. Zeroed to begin with. */
@@ -17,7 +17,7 @@ struct throttle_watch {
     unsigned polls;
     bool has_warned;
 };
-/* Call it twice a second. It calls throttle_warn() now and then, until that has printed something. */
+/* Call it twice a second. It calls throttle_warn() now and then, until that has warned. */
 void throttle_watch(struct throttle_watch *w, struct cli *cli, struct progress *progress);
 
 #endif

@@ -8,7 +8,7 @@
 #include "client/cli/records/range_reader.h"
 
 #define NAME_SIZE 320
-#define ELECTION_MS 3000U /* so long a topic's partitions may take to get leaders */
+#define ELECTION_MS 3000U /* how long to wait for a partition without a leader */
 
 struct tally {
     int64_t records;
