@@ -12,7 +12,6 @@
 #include "raft/transport/quality.h"
 #include "node/control/placement.h"
 #include "node/control/recover.h"
-#include "node/fsm/cluster_features.h"
 #include "node/fsm/metadata/cluster_config.h"
 #include "proto/base/heal_wait.h"
 
