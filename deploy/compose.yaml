@@ -8,7 +8,7 @@ x-node: &node
   restart: unless-stopped
   stop_grace_period: 45s
   # Without TLS, the console answers only on loopback, and to a container the host's browser is not there. So each node
-  # has a relay. In a container of its own, the relay would be cut off when the node restarts.
+  # has a relay. Another container that shared the node's network would be cut off when the node restarts.
   command: [sh, -c, "socat TCP-LISTEN:19404,fork,reuseaddr TCP:127.0.0.1:9404 2>/dev/null & exec cairn-container-start"]
   read_only: true
   tmpfs: ["/tmp:mode=1777"] # the working directory
@@ -38,7 +38,7 @@ services:
       <<: *environment
       CAIRND_NODE_ID: "1"
       CAIRND_ADVERTISED_LISTENERS: client@node1:7400,kafka@node1:9092,hostclient@127.0.0.1:7400,hostkafka@127.0.0.1:9092
-    ports: ["127.0.0.1:7400:17400", "127.0.0.1:9092:19092", "127.0.0.1:9404:19404"]
+    ports: ["127.0.0.1:7400:17400", "127.0.0.1:9092:19092"]
     volumes: ["node1:/var/lib/cairn"]
   node2:
     <<: *node
@@ -56,6 +56,15 @@ services:
       CAIRND_ADVERTISED_LISTENERS: client@node3:7400,kafka@node3:9092,hostclient@127.0.0.1:7402,hostkafka@127.0.0.1:9094
     ports: ["127.0.0.1:7402:17400", "127.0.0.1:9094:19092", "127.0.0.1:9406:19404"]
     volumes: ["node3:/var/lib/cairn"]
+  console: # publishes node1's console, and looks up the node's address for each connection
+    <<: *node
+    depends_on: [node1]
+    tmpfs: [/var/lib/cairn] # or each "down" would leave an anonymous volume behind
+    command: [socat, "TCP-LISTEN:19404,fork,reuseaddr", "TCP:node1:19404"]
+    ports: ["127.0.0.1:9404:19404"]
+    healthcheck:
+      test: [CMD, socat, /dev/null, "TCP:127.0.0.1:19404"]
+      interval: 5s
 
 volumes:
   node1:

@@ -26,6 +26,7 @@ from cluster import check, say, wait_until  # noqa: E402
 MANIFEST = ROOT / "deploy/kubernetes/cairn.yaml"
 BLOCKS = [b for b in run_site.read_pages(ROOT / "deploy/site")[1] if b.section in ("The image", "Docker Compose")]
 NODES = (1, 2, 3)
+CONSOLE = 4
 LIMIT_S = 120
 
 
@@ -67,6 +68,12 @@ def publish(name, container):
     sh("echo %s %s >>root/etc/hosts" % (container.address, name))
 
 
+def publish_ports(service, container):
+    for host, outer, inner in (port.split(":") for port in service["ports"]):
+        subprocess.Popen(["socat", "TCP-LISTEN:%s,bind=%s,fork" % (outer, host), "TCP:%s:%s" % (container.address, inner)],
+                         stderr=subprocess.DEVNULL)
+
+
 def console_answers(port):
     request = "curl -s 127.0.0.1:%d/api/v1/topics || true" % port
     wait_until("the console answers on port %d" % port, lambda: "orders" in sh(request), LIMIT_S, 1)
@@ -83,9 +90,10 @@ def compose(image):
         nodes.append(Container(image, name, number, service["environment"], mounts, service["command"]))
         publish(name, nodes[-1])
         nodes[-1].start()
-        for host, outer, inner in (port.split(":") for port in service["ports"]):
-            subprocess.Popen(["socat", "TCP-LISTEN:%s,bind=%s,fork" % (outer, host), "TCP:%s:%s" % (nodes[-1].address, inner)],
-                             stderr=subprocess.DEVNULL)
+        publish_ports(service, nodes[-1])
+    console = Container(image, "console", CONSOLE, {}, {}, services["console"]["command"])
+    console.start()
+    publish_ports(services["console"], console)
     for node in nodes:
         node.await_success(services[node.name]["healthcheck"]["test"][1:])
     for block in BLOCKS:
@@ -127,7 +135,7 @@ def within_namespaces(archive):
     image = json.loads(pathlib.Path("image", manifest["Config"]).read_text())["config"]
     sh("tar --numeric-owner -xf image/%s -C root" % manifest["Layers"][0])
     sh("ip link set lo up; ip link add switch up type bridge; ip address add 10.1.0.254/24 dev switch")
-    for number in NODES:
+    for number in (*NODES, CONSOLE):
         sh("""touch net{0}; unshare --net=net{0} true; ip link add port{0} up master switch type veth peer eth0 netns ./net{0}
               nsenter --net=net{0} sh -ec 'ip link set lo up; ip link set eth0 up; ip address add 10.1.0.{0}/24 dev eth0'
            """.format(number))
