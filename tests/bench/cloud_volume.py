@@ -4,6 +4,9 @@ syncs and a limit on requests and bytes. It needs root, and version 1 of the blk
 The limit is a rule for the loop device in the root cgroup. So it also holds for what the kernel writes on a node's
 behalf: the page cache and the journal. Reads and writes are limited separately, whereas a real volume has one
 budget for both; split_budget() keeps their sum within it.
+
+Volumes on the machine's disk all stall when that disk does, which no quorum can hide. Those in memory are independent
+like real ones, but small, and their reads and writes cost CPU time.
 """
 
 import contextlib
@@ -18,6 +21,7 @@ from cluster import check
 IOPS = 3000
 BYTES_PER_SECOND = 125_000_000
 SIZE_BYTES = 8 << 30
+IN_MEMORY_BYTES = 1536 << 20
 MKFS = {
     "ext4": ["mkfs.ext4", "-q", "-b4096", "-Elazy_itable_init=0,lazy_journal_init=0"],
     "xfs": ["mkfs.xfs", "-q"],
@@ -28,10 +32,10 @@ EVENTS = "slow_events.txt"  # beside the volumes
 BLKIO = pathlib.Path("/sys/fs/cgroup/blkio")
 
 
-def describe(file_system, sync_us):
+def describe(file_system, sync_us, in_memory):
     return (
-        f"Each node has {file_system} on a loop device: {IOPS:,} IOPS, {BYTES_PER_SECOND // 10**6} MB/s, "
-        f"and at least {sync_us:,} µs for a sync."
+        f"Each node has {file_system} on a loop device {'in memory' if in_memory else 'on one disk'}: {IOPS:,} IOPS, "
+        f"{BYTES_PER_SECOND // 10**6} MB/s, and at least {sync_us:,} µs for a sync."
     )
 
 
@@ -74,13 +78,16 @@ def stalling(path):
         thread.join()
 
 
-def mount(stack, path, file_system):
+def mount(stack, path, file_system, in_memory):
     image = path.with_suffix(".img")
     with image.open("wb") as f:
-        f.truncate(SIZE_BYTES)
-    subprocess.run([*MKFS[file_system], image], check=True)
+        f.truncate(IN_MEMORY_BYTES if in_memory else SIZE_BYTES)
+        subprocess.run([*MKFS[file_system], image], check=True)
+        if in_memory:  # or its pages would count against the memory of the node that writes them
+            os.posix_fallocate(f.fileno(), 0, IN_MEMORY_BYTES)
     # With direct I/O, the image is not cached a second time.
-    loop = subprocess.check_output(["losetup", "--find", "--show", "--direct-io=on", image], text=True).strip()
+    direct = "--direct-io=" + ("off" if in_memory else "on")
+    loop = subprocess.check_output(["losetup", "--find", "--show", direct, image], text=True).strip()
     stack.callback(subprocess.run, ["losetup", "--detach", loop], check=True)
     image.unlink()
     path.mkdir()
@@ -92,7 +99,7 @@ def mount(stack, path, file_system):
 
 
 @contextlib.contextmanager
-def volumes(file_system, sync_us, count=3):
+def volumes(file_system, sync_us, in_memory, count=3):
     """Yields a directory in which they are mounted as 0, 1 and so on, and the environment that slows a node's syncs
     and records its slow events. End the nodes before leaving."""
     check(
@@ -101,6 +108,9 @@ def volumes(file_system, sync_us, count=3):
     )
     with contextlib.ExitStack() as stack:
         directory = pathlib.Path(stack.enter_context(tempfile.TemporaryDirectory(prefix="cairn-volumes-")))
+        if in_memory:
+            subprocess.run(["mount", "-t", "tmpfs", "tmpfs", directory], check=True)
+            stack.callback(subprocess.run, ["umount", "--lazy", directory], check=True)
         libraries = [directory / "slow_events.so", directory / "slow_sync.so"]
         options = ["-D_GNU_SOURCE", f"-DSYNC_NS={sync_us * 1000}L", "-shared", "-fPIC"]
         for library in libraries:
@@ -108,5 +118,5 @@ def volumes(file_system, sync_us, count=3):
             subprocess.run(["cc", *options, "-o", library, source], check=True)
         (directory / EVENTS).touch()
         for number in range(count):
-            mount(stack, directory / str(number), file_system)
+            mount(stack, directory / str(number), file_system, in_memory)
         yield str(directory), {"LD_PRELOAD": ":".join(map(str, libraries)), "SLOW_EVENTS": str(directory / EVENTS)}

@@ -32,7 +32,8 @@ LINE = 22
 
 class Results:
     """The file: {"remarks": [text], "works": {name: {"title", "units": {key: unit}, "systems": {name: [round]}}}}.
-    A round has a figure for each key, and under "invalid" null or the reason. "versions" has those of the systems."""
+    A round has a figure for each key, and under "invalid" null or the reason. "behind" is true if the system did not
+    keep up with a paced workload. "versions" has those of the systems."""
 
     def __init__(self, path, update):
         self.path = pathlib.Path(path)
@@ -90,17 +91,22 @@ def invalid(data):
     ]
 
 
+def why_omitted(work, system):
+    """What a table has in place of the figures, or None."""
+    rounds = work["systems"].get(system)
+    if not rounds:
+        return "-"
+    if any(found["invalid"] for found in rounds):
+        return "invalid"
+    return "cannot keep up" if 2 * sum(found.get("behind", False) for found in rounds) >= len(rounds) else None
+
+
 def values(work, system, key):
-    """Empty if the system was not measured, or if one of its rounds is invalid."""
-    rounds = work["systems"].get(system, [])
-    return [] if any(found["invalid"] for found in rounds) else [found[key] for found in rounds]
+    return [] if why_omitted(work, system) else [found[key] for found in work["systems"][system]]
 
 
 def cell(work, system, key, describe):
-    found = values(work, system, key)
-    if found:
-        return describe(found)
-    return "invalid" if system in work["systems"] else "-"
+    return why_omitted(work, system) or describe(values(work, system, key))
 
 
 def median_text(found):

@@ -19,7 +19,8 @@ class Report(unittest.TestCase):
     def add(self, name, system, **found):
         work = versus.WORKS[name]
         found = {**dict.fromkeys(work.units, 1), **found}
-        self.results.add(name, work.title, work.units, system, {**found, "invalid": versus.why_invalid(work, found)})
+        verdicts = {"invalid": versus.why_invalid(work, found), "behind": versus.is_behind(work, found)}
+        self.results.add(name, work.title, work.units, system, found | verdicts)
 
     def saved(self):
         return json.loads(self.path.read_text())
@@ -61,6 +62,12 @@ class Report(unittest.TestCase):
         for latency in (9500, 135000, 9700):
             self.add("paced", "Cairn", **{"p99.9": latency})
         self.assertIn("| p99.9, µs | 9,500; 135,000; 9,700 |", report.tables(self.saved()))
+
+    def test_a_system_that_falls_behind_gets_no_factor(self):
+        for latency in (9000, 2_000_000, 3_000_000):
+            self.add("paced", "Cairn", p50=2000)
+            self.add("paced", "Kafka", p50=latency)
+        self.assertIn("| p50, µs | 2,000 | cannot keep up |", report.tables(self.saved()))
 
     def test_an_update_replaces_only_what_it_measures(self):
         self.add("one", "Cairn", p50=900)

@@ -9,6 +9,7 @@ exit status is 1. The results are saved after each measurement; report.py prints
 
     run.py --versus                                            the published comparison, in about 24 minutes
     run.py --versus --cloud ext4                               each node has a volume like those of a cloud
+    run.py --versus --cloud ext4 --in-memory                   latency on such volumes
     run.py --versus --system cairn --other-build DIR           two builds of Cairn
     run.py --versus --system cairn --shards 4 --other-shards 1 four shards against one
     run.py --versus --work consume --update                    one workload again; the file keeps the others
@@ -65,6 +66,8 @@ COMPANY_MB_PER_SECOND = cloud_volume.BYTES_PER_SECOND / 3e6  # ... at most so fa
 HISTORIES = ("history", "singles", "mixed", "busy", *COMPANY)  # topics that are filled once; all but the first have one record in each batch
 KAFKA_FILLERS = 16  # one producer of such batches takes Kafka minutes; its files are the same with more
 FREED_LIMIT_S = 15
+PACED = ("paced", "acks")  # commands that send at a fixed rate
+BEHIND_US = 100_000  # a median latency above this is the length of a backlog, and says nothing about a single record
 
 # @command is one of kafka/Load.java, or "small" for small_load. @units names figures of its result; the first is the main
 # one. Topics other than HISTORIES are created for each measurement. @disk is what the disk must do.
@@ -117,7 +120,8 @@ WORKS = {
                   DRAIN, topic="history", disk="reads"),
 }
 PUBLISHED = ("produce-1m", "produce-16k", "small", "consume", "consume-again", "one", "paced")
-PUBLISHED_CLOUD = ("produce-1m", "one", "paced", "acks", "stall", "replay")
+PUBLISHED_CLOUD = ("produce-1m", "replay")
+PUBLISHED_IN_MEMORY = ("one", "paced", "acks", "stall")
 MEMORY = Work("Memory after startup", None, {"mb": "MB per node"})
 
 # Below @directory are the nodes' files, each node's in one of @data_dirs.
@@ -169,8 +173,8 @@ def memory_limits(stack, count=3):
 
 
 def storage(stack, cloud, count=3):
-    """A directory, a data directory below it for each node, and the nodes' environment. @cloud is None, or the file
-    system and the sync time of a volume for each node. Enter it before the nodes start."""
+    """A directory, a data directory below it for each node, and the nodes' environment. @cloud is None, or the first
+    arguments of cloud_volume.volumes(). Enter it before the nodes start."""
     if cloud:
         directory, environment = stack.enter_context(cloud_volume.volumes(*cloud, count))
     else:
@@ -273,6 +277,10 @@ def why_invalid(work, found):
     return None
 
 
+def is_behind(work, found):
+    return work.command is not None and work.command[0] in PACED and found["p50"] > BEHIND_US
+
+
 class Match:
     """Owns Kafka and the client, which stay warm from one run to the next. Each run gets new clusters of Cairn."""
 
@@ -353,7 +361,7 @@ class Match:
         units = {**work.units, **{key: unit for key, unit in tail_causes.UNITS.items() if key in found}}
         figures = "  ".join("%s %s" % (report.figure(found[key]), unit) for key, unit in units.items())
         note("%s: %s: %s%s" % (side.name, work.title, figures, "  INVALID: " + invalid if invalid else ""))
-        self.results.add(name, work.title, units, side.name, {**found, "invalid": invalid})
+        self.results.add(name, work.title, units, side.name, {**found, "invalid": invalid, "behind": is_behind(work, found)})
 
     def one_pass(self, side):
         """Runs every workload without recording it. Returns their mean cost: CPU time, or else the latency."""
@@ -365,8 +373,8 @@ class Match:
         """Returns the sides to measure, and those that have just started."""
         args = self.args
         systems = args.system or SYSTEMS
-        cloud = args.cloud and (args.cloud, args.sync_us)
-        check(self.kafka is None or cloud == self.cloud, "Kafka keeps its volumes, so repeat --cloud and --sync-us")
+        cloud = args.cloud and (args.cloud, args.sync_us, args.in_memory)
+        check(self.kafka is None or cloud == self.cloud, "Kafka keeps its volumes, so repeat --cloud, --sync-us and --in-memory")
         self.cloud = cloud
         if cloud:
             self.results.remark(cloud_volume.describe(*cloud))
@@ -464,7 +472,7 @@ class Match:
     def run(self, words):
         """Prints the table, and returns whether all of its figures are valid."""
         self.args = args = parse_arguments(words)
-        names = args.work or (PUBLISHED_CLOUD if args.cloud else PUBLISHED)
+        names = args.work or (PUBLISHED_IN_MEMORY if args.in_memory else PUBLISHED_CLOUD if args.cloud else PUBLISHED)
         self.works = {name: work for name, work in WORKS.items() if name in names}
         self.results = report.Results(args.results, args.update)
         release = subprocess.check_output([os.path.join(args.build_dir, "client", "cairn"), "--version"], text=True)
@@ -493,6 +501,7 @@ def parse_arguments(words):
     parser.add_argument("--other-shards", type=int, metavar="SHARDS", help="of the other build, which defaults to this one")
     parser.add_argument("--cloud", choices=list(cloud_volume.MKFS), help="give each node a cloud volume with this file system")
     parser.add_argument("--sync-us", type=int, default=1000, help="the shortest sync of such a volume")
+    parser.add_argument("--in-memory", action="store_true", help="keep the volumes in memory, so that they do not stall together")
     parser.add_argument("--system", action="append", choices=SYSTEMS, help="only these systems")
     parser.add_argument("--work", action="append", choices=list(WORKS), help="default: those that benchmarks.md has for this kind of disk")
     parser.add_argument("--rounds", type=int, default=5)
@@ -515,6 +524,8 @@ def parse_arguments(words):
         parser.error("--system kafka-fsync needs --system kafka, whose brokers and topics it uses")
     if not args.cloud and any(WORKS[name].splits_budget or WORKS[name].stalls for name in args.work or ()):
         parser.error("only the volumes of --cloud can stall, or have their limits split")
+    if args.in_memory and not (args.cloud and set(args.work or ()) <= {*PUBLISHED_IN_MEMORY, "transactions", "commits"}):
+        parser.error("--in-memory needs --cloud, and workloads that measure latency")
     return args
 
 
