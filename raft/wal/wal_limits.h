@@ -74,6 +74,7 @@
 #define WAL_READ_RUN_MAX (1u << 20)           /* bytes of such a pread, unless a single entry is larger */
 #define WAL_SHARED_READ_FACTOR 4u             /* for each byte that a second consumer asks for, so many are kept for it, ... */
 #define WAL_SHARED_READ_MAX (256u << 20)      /* ... up to so many bytes of the next reads */
+#define WAL_SLOWEST_READS 16u                 /* the slowest consumer is looked for among at least so many reads */
 #define WAL_SHARED_READ_FORGET_MS 10000u      /* after such a pause, earlier reads say nothing about other consumers */
 #define WAL_READ_SPANS 3u                     /* ranges of a group's entries that are remembered as read */
 #define WAL_SLOW_SYNC_NS 400000u              /* a disk is slow if no flush was faster, ... */

@@ -118,6 +118,28 @@ void wal_read_cache_note(struct wal *wal, struct wal_group *g, const struct wal_
     }
     c->read_ms = now_ms;
     c->read_first = read->first;
+    if (c->n_reads == 0) {
+        c->lowest[1] = c->lowest[0];
+        c->lowest[0] = read->first;
+    }
+    c->lowest[0] = MIN(c->lowest[0], read->first);
+    c->n_reads = (c->n_reads + 1) % WAL_SLOWEST_READS;
+}
+
+/* At most two for each new extent, so little is lost if a slow consumer was overlooked for a moment. */
+static void free_passed(struct wal *wal, const struct wal_consumers *c)
+{
+    uint64_t slowest = MIN(c->lowest[0], c->lowest[1]);
+    size_t place = 0;
+
+    for (int freed = 0; freed < 2 && place < c->n_extents && end_of(c->extents[place]) <= slowest;) {
+        if (c->extents[place]->queue == &wal->read_cache.kept) {
+            extent_free(c->extents[place]);
+            freed++;
+        } else {
+            place++;
+        }
+    }
 }
 
 static bool has_spare_memory(const struct wal *wal)
@@ -216,6 +238,9 @@ static struct wal_extent *extent_start(struct wal *wal, struct wal_group *g, uin
                                        const struct wal_read *read)
 {
     struct wal_consumers *c = &g->consumers;
+
+    free_passed(wal, c);
+
     size_t place = place_of(c, first);
     struct wal_extent *extent = malloc(sizeof *extent);
     struct wal_read_job *job;

@@ -5,7 +5,8 @@
  * The unit is the extent: the consecutive entries of one group that one job has read. It is read ahead for a consumer
  * that reads in order, or on demand if the group has several consumers. Once its last entry has been served, it is kept
  * for the consumers that follow, if there are any and memory is spare. A consumer that is behind then needs neither the
- * disk nor a checksum, so it tends to catch up. */
+ * disk nor a checksum, so it tends to catch up. What the slowest consumer has passed gives its memory to the next
+ * reads, because new memory costs as much CPU time as the read itself. */
 #ifndef CAIRN_WAL_READ_CACHE_H
 #define CAIRN_WAL_READ_CACHE_H
 
@@ -40,6 +41,8 @@ struct wal_consumers {
     uint64_t read_ms;    /* when a consumer last asked for old entries, ... */
     uint64_t read_first; /* ... and from which index on */
     uint64_t keep_bytes; /* other consumers are expected to want so many bytes of the next extents */
+    uint64_t lowest[2];  /* first index of any read in the current and the previous series of WAL_SLOWEST_READS reads */
+    uint32_t n_reads;    /* in the current series */
 };
 
 enum wal_lookup {

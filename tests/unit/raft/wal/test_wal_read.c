@@ -156,6 +156,24 @@ static void consumers_that_follow_each_other_share_the_reads(void **state)
     assert_int_equal(buf_pool_bytes_out(fx->pool), 0);
 }
 
+static void what_all_consumers_have_passed_gives_its_memory_to_the_next_reads(void **state)
+{
+    enum { FOLLOWERS = 3, DISTANCE = 2 };
+    struct fx *fx = *state;
+    uint32_t most = 0;
+    uint32_t n;
+
+    use_read_cache_of(fx, 8U << 20);
+    for (uint64_t step = 0; step < OLD_ENTRIES; step++) {
+        for (uint64_t behind = 0; behind <= MIN(step, FOLLOWERS * DISTANCE); behind += DISTANCE) {
+            assert_int_equal(fx_read(fx, 1, 1 + step - behind, 1, BATCH, &n), 0);
+        }
+        most = MAX(most, fx->wal->read_cache.kept.n);
+    }
+    assert_int_equal(fx_stats(fx).cache_misses, OLD_ENTRIES + DISTANCE + 1);
+    assert_in_range(most, FOLLOWERS * DISTANCE, WAL_SLOWEST_READS);
+}
+
 static void a_large_read_gets_what_many_small_ones_have_left(void **state)
 {
     struct fx *fx = *state;
@@ -482,6 +500,7 @@ int main(void)
         TEST(unused_read_ahead_gives_its_memory_back),
         TEST(a_lone_consumer_keeps_nothing),
         TEST(consumers_that_follow_each_other_share_the_reads),
+        TEST(what_all_consumers_have_passed_gives_its_memory_to_the_next_reads),
         TEST(a_large_read_gets_what_many_small_ones_have_left),
         TEST(consumers_wait_for_one_read_and_get_the_same_buffer),
         TEST(a_corrupt_entry_fails_only_the_consumers_that_want_it),
