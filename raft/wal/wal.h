@@ -154,7 +154,7 @@ struct wal_space {
     bool by_disk; /* the disk's free space is the limit, not size_max_bytes */
 };
 void wal_space(const struct wal *wal, struct wal_space *space);
-/* The part of @own_dead_bytes that the cleaner frees when the space is needed. It visits every file. */
+/* The part of @own_dead_bytes that the cleaner frees quickly. It visits every file. */
 uint64_t wal_freeable_bytes(const struct wal *wal);
 /* New records must leave room for a write of @bytes, which may also use half of the reserve. It replaces the last call.
  */
@@ -162,7 +162,7 @@ void wal_keep_room(struct wal *wal, uint64_t bytes);
 /* The same for a write that may turn out to be unnecessary. Only wal_has_kept_room() counts it, so the log is not full. */
 void wal_keep_room_in_doubt(struct wal *wal, uint64_t bytes);
 /* Whether new records should wait: little room is left, and the cleaner of a log of the budget is about to free
- * much. */
+ * more. */
 bool wal_cleaner_is_behind(const struct wal *wal);
 bool wal_cleaner_is_busy(const struct wal *wal); /* that of any log of the budget */
 /* For how long the present write or sync has been running. 0: there is none. */

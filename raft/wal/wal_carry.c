@@ -11,7 +11,6 @@
 
 #define RECOPIES_MAX 4
 #define RECOPY_DOUBLINGS_MAX 16U /* of the pause before each further copy */
-#define WANTED_LIVE_PERCENT 97   /* WAL_CLEAN_LIVE_FULL after wal_make_room() */
 #define WANTED_MS 5000
 
 /* ---- choosing files ---------------------------------------------------------------------------------------------- */
@@ -60,7 +59,7 @@ static bool may_shrink(const struct wal_file *file, const struct wal_space *spac
     return space->used_bytes > space->limit_bytes && now_ms >= file->closed_ms + pause_ms;
 }
 
-static bool is_never_cleaned(const struct wal_file *file)
+static bool is_costly_to_clean(const struct wal_file *file)
 {
     return file->live_bytes * 100 > file->size * WAL_CLEAN_LIVE_FULL || cannot_shrink(file);
 }
@@ -82,7 +81,7 @@ uint64_t wal_freeable_bytes(const struct wal *wal)
 {
     struct wal_usage own = wal_own_usage(wal);
     uint64_t dead_bytes = own.used_bytes - own.live_bytes;
-    uint64_t staying_bytes = dead_bytes_where(wal, is_never_cleaned);
+    uint64_t staying_bytes = dead_bytes_where(wal, is_costly_to_clean);
 
     return dead_bytes - MIN(dead_bytes, staying_bytes);
 }
@@ -159,17 +158,19 @@ uint64_t wal_cleaners_room_bytes(const struct wal *wal)
 /* These files free little, so their copies must not make the log full. */
 static void choose_for_room(struct wal *wal, const struct wal_space *space, uint64_t now_ms)
 {
+    bool is_wanted = now_ms < wal->purge.wanted_until_ms && space->used_bytes > wal->purge.wanted_used_bytes;
     uint64_t bytes = 0;
 
-    if (now_ms >= wal->purge.wanted_until_ms || space->used_bytes <= wal->purge.wanted_used_bytes) {
+    if (!is_wanted &&
+        (space->used_bytes <= space->limit_bytes / 100 * WAL_LEVEL_CLEAN_MORE || MUTANT(CLEANER_LEAVES_FULLER_FILES))) {
         return;
     }
     for (uint32_t n = 0; n < WAL_CARRY_FILES_MAX; n++) {
         struct wal_file *best = NULL;
         for (uint32_t s = 0; s < wal->n_slots; s++) {
             struct wal_file *file = wal->slots[s];
-            if (may_carry(file, now_ms) && file->live_bytes * 100 <= file->size * WANTED_LIVE_PERCENT &&
-                !is_fresh_copy(file, WANTED_LIVE_PERCENT) && (best == NULL || file->live_bytes < best->live_bytes)) {
+            if (may_carry(file, now_ms) && file->live_bytes * 100 <= file->size * WAL_CLEAN_LIVE_MOST &&
+                !is_fresh_copy(file, WAL_CLEAN_LIVE_MOST) && (best == NULL || file->live_bytes < best->live_bytes)) {
                 best = file;
             }
         }
@@ -182,7 +183,10 @@ static void choose_for_room(struct wal *wal, const struct wal_space *space, uint
             return;
         }
         take(wal, best);
-        wal->purge.wanted_until_ms = now_ms + WANTED_MS;
+        best->recopies = 0; /* enough of it has died for this copy to gain something */
+        if (is_wanted) {
+            wal->purge.wanted_until_ms = now_ms + WANTED_MS;
+        }
     }
 }
 
@@ -470,11 +474,17 @@ bool wal_cleaner_is_behind(const struct wal *wal)
     struct wal_space space;
 
     wal_space(wal, &space);
-    if (space.used_bytes + wal->queue_bytes <= space.limit_bytes / 100 * WAL_LEVEL_BEHIND || space.used_bytes > space.limit_bytes ||
-        space.dead_bytes < space.limit_bytes / 100 * WAL_CLEAN_DEAD_BEHIND + wal_budget_usage(wal).wasted_bytes) {
+    uint64_t bytes = space.used_bytes + wal->queue_bytes;
+    uint64_t percent_bytes = space.limit_bytes / 100;
+
+    if (bytes <= percent_bytes * WAL_LEVEL_BEHIND || space.used_bytes > space.limit_bytes) {
         return false;
     }
-    return wal_cleaner_is_busy(wal);
+    bool is_last_room = bytes > percent_bytes * WAL_LEVEL_THROTTLE && !MUTANT(PRODUCERS_OUTRUN_CLEANER);
+    uint64_t dead_percent = is_last_room ? 100 - WAL_CLEAN_LIVE_MOST : WAL_CLEAN_DEAD_BEHIND;
+
+    return space.dead_bytes >= (percent_bytes * dead_percent) + wal_budget_usage(wal).wasted_bytes &&
+           wal_cleaner_is_busy(wal);
 }
 
 bool wal_cleaner_is_busy(const struct wal *wal)

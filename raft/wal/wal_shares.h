@@ -29,7 +29,9 @@ enum wal_level {
     WAL_LEVEL_COPY = 90,       /* mirrors stop only here if the directory has tiered replicas */
     WAL_LEVEL_PURGE_USED = 90, /* deleted topics are purged early, even if the cleaner could free enough */
     WAL_LEVEL_HOLD = 93,       /* compaction and the cutting of logs no longer wait for copies and backups */
+    WAL_LEVEL_CLEAN_MORE = 94, /* the cleaner takes files of which little is dead, which costs much bandwidth */
     WAL_LEVEL_AGAIN = 95,      /* below it, a log that was full has room again */
+    WAL_LEVEL_THROTTLE = 97,   /* producers wait for a cleaner that has little to free */
     WAL_LEVEL_HOLD_PASS = 98,  /* WAL_LEVEL_HOLD for backups while compaction runs, which writes before it frees */
 };
 
@@ -37,7 +39,8 @@ enum wal_level {
 enum wal_clean {
     WAL_CLEAN_DEAD = 33,        /* when so much of a log is dead, ... */
     WAL_CLEAN_LIVE = 25,        /* ... the files of which at most so much is live */
-    WAL_CLEAN_LIVE_FULL = 85,   /* the same from WAL_LEVEL_CLEAN on: the dead rest of a fuller file is not freed */
+    WAL_CLEAN_LIVE_FULL = 85,   /* the same from WAL_LEVEL_CLEAN on: copies do not count on the rest of fuller files */
+    WAL_CLEAN_LIVE_MOST = 97,   /* the same from WAL_LEVEL_CLEAN_MORE on, and after wal_make_room() */
     WAL_CLEAN_DEAD_BEHIND = 20, /* producers wait at WAL_LEVEL_BEHIND only if so much of the limit is dead */
 };
 

@@ -36,7 +36,7 @@ interop_test(once /usr/bin/python3 ${here}/once.py ${build} rules files)
 interop_test(power_loss /usr/bin/python3 ${here}/power_loss.py ${CMAKE_BINARY_DIR})
 interop_test(node_loss /usr/bin/python3 ${here}/node_loss.py ${CMAKE_BINARY_DIR} 4:78)
 interop_test(node_loss_more /usr/bin/python3 ${here}/node_loss.py ${CMAKE_BINARY_DIR}
-             4:55 4:85:racks 5:70 5:80:racks 6:85 6:55:racks)
+             4:55 4:78:long 4:85:racks 5:70 5:80:racks 6:85 6:55:racks)
 cairn_label(full interop_node_loss_more)
 interop_test(schedule /usr/bin/python3 ${here}/schedule.py ${CMAKE_BINARY_DIR})
 interop_test(rest_proxy /usr/bin/python3 ${here}/rest_proxy.py ${CMAKE_BINARY_DIR})

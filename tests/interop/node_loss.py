@@ -1,8 +1,9 @@
 #!/usr/bin/python3
 """A cluster loses a node, heals and gets it back, under librdkafka's default clients: node_loss.py BUILD_DIR DRILL...
 
-A drill is NODES:PERCENT, or NODES:PERCENT:racks. Retention keeps the fullest log at that fill. No write may be refused,
-a consumer must get every acknowledged record, and "cairn cluster what-if" must have predicted each survivor's fill."""
+A drill is NODES:PERCENT, followed by :racks, or by :long if the node stays away for minutes. Retention keeps the fullest
+log at that fill. No write may be refused, a consumer must get every acknowledged record, and "cairn cluster what-if"
+must have predicted each survivor's fill."""
 
 import collections
 import os
@@ -18,6 +19,8 @@ from cairntest import Cairn, Cluster, check, say, wait_until
 LIMIT_S = 240
 PARTITIONS = 60
 TOLERANCE_PERCENT = 5
+ROUNDS = 10
+LONG_ROUNDS = 300  # retention replaces more than the room that healing leaves
 LOGS = {
     "log.max.bytes": "432M",
     "log.reserve.bytes": "32M",
@@ -63,8 +66,8 @@ class Ledger(threading.Thread):
             self.producer.poll(0)
             self.read()
 
-    def await_more(self):
-        wanted = len(self.acknowledged) + 10 * PARTITIONS
+    def await_more(self, rounds=ROUNDS):
+        wanted = len(self.acknowledged) + rounds * PARTITIONS
         wait_until("writes go on", lambda: len(self.acknowledged) >= wanted, LIMIT_S)
 
     def finish(self):
@@ -127,10 +130,11 @@ def has_healed(cairn, lost):
     is_done = replica_counts(cairn)[lost] == 0 or " MB for " in findings(cairn).get("node_not_emptied", {}).get(
         "text", ""
     )
-    return is_done and "No partition moves" in cairn.run("rebalance describe", None)
+    # The last move that the plan found room for waits if producers have taken that room first.
+    return is_done and all(move["state"] == "no_room" for move in cairn.json("rebalance describe", None)["moves"])
 
 
-def drill(cluster, percent):
+def drill(cluster, percent, stay_rounds):
     cairn, lost = Cairn(cluster), len(cluster.nodes)
     cluster.create_topic("t", PARTITIONS, limit_s=LIMIT_S)
     fill(cluster, cairn, percent)
@@ -142,8 +146,8 @@ def drill(cluster, percent):
     predicted = percents(loss["nodes"], "after")
     cluster.nodes[lost].kill()
     wait_until("healing has done what it can", lambda: has_healed(cairn, lost), LIMIT_S, 1)
-    ledger.await_more()
     healed = fills(cairn)
+    ledger.await_more(stay_rounds)
     say(f"predicted {predicted}, healed {healed}; {replica_counts(cairn)[lost]} replicas are left")
     check(all(abs(healed[n] - predicted[n]) <= TOLERANCE_PERCENT for n in predicted), "the prediction was wrong")
     cluster.nodes[lost].start()
@@ -158,13 +162,13 @@ def drill(cluster, percent):
 def main(build_dir, *drills):
     for text in drills:
         say(f"drill {text}")
-        nodes, percent, *racks = text.split(":")
+        nodes, percent, *options = text.split(":")
         with Cluster(os.path.join(build_dir, "node", "cairnd"), int(nodes), config=LOGS, seeds=3) as cluster:
-            for node in cluster.nodes.values() if racks else ():
+            for node in cluster.nodes.values() if "racks" in options else ():
                 node.config["node.rack"] = "abc"[(node.id - 1) % 3]
             cluster.start()
             cluster.wait_formed(limit_s=LIMIT_S)
-            drill(cluster, int(percent))
+            drill(cluster, int(percent), LONG_ROUNDS if "long" in options else ROUNDS)
 
 
 if __name__ == "__main__":

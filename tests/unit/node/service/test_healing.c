@@ -60,6 +60,21 @@ static void healing_stops_at_the_limit_and_is_undone_when_the_node_returns(void 
     assert_false(healing_lacks_room());
 }
 
+/* Until retention has replaced every record. */
+static void writes_go_on_while_the_node_stays_away(void **state)
+{
+    small_logs(seed);
+    d.log_max_bytes *= 2; /* the cleaner needs two free files */
+    start_nodes(4);
+    create_loaded_topic(PARTITIONS);
+    fill_to(77);
+    load.phase = "after healing";
+    lose_node(LOST);
+    WRITE_UNTIL(healing_lacks_room())
+    write_for((unsigned)load.rounds);
+    assert_int_equal(d.full_lines, 0);
+}
+
 /* The replicas that it has lost are dead bytes among the others, and its cleaner reads slowly. */
 static void copies_to_a_node_that_has_returned_wait_for_its_cleaner(void **state)
 {
@@ -435,6 +450,7 @@ int main(int argc, char **argv)
     const struct CMUnitTest tests[] = {
         SCENE(healing_stops_at_the_limit_and_is_undone_when_the_node_returns),
         SCENE(copies_to_a_node_that_has_returned_wait_for_its_cleaner),
+        SCENE(writes_go_on_while_the_node_stays_away),
         SCENE(healing_goes_on_when_retention_frees_space),
         SCENE(healing_goes_on_when_the_limit_is_raised),
         SCENE(a_move_that_waits_for_room_does_not_hold_up_healing),

@@ -138,6 +138,49 @@ static void the_cleaner_waits_while_there_is_room(void **state)
     assert_in_range(carried_percent("1121131141", 480), 1, 40);
 }
 
+/* A log after healing: one group after the other has arrived, and retention then trims the beginning of each. The
+ * producer waits only when it is told to. */
+static void write_with_thinly_spread_dead_entries(uint64_t disk_call_ns)
+{
+    enum { GROUPS = 60, ENTRIES = 200, BYTES = 4000, TURNS = 30 };
+    struct wal_space space;
+    struct fx fx;
+
+    fx_init(&fx, 47);
+    fx.params.file_size_bytes = 1U << 20;
+    fx_open(&fx);
+    for (uint64_t g = 1; g <= GROUPS; g++) {
+        fx_create(&fx, g, g, true);
+        fx_append(&fx, g, 1, ENTRIES, 1, BYTES);
+    }
+    fx_settle(&fx);
+    wal_space(fx.wal, &space);
+    fx.params.size_max_bytes = fx.params.reserve_bytes + (space.used_bytes / 90 * 100);
+    fx_reopen(&fx);
+    sim_node_disk_knobs(fx.node)->call_ns = disk_call_ns;
+    for (uint64_t turn = 0; turn < TURNS; turn++) {
+        for (uint64_t g = 1; g <= GROUPS; g++) {
+            for (unsigned waited_ms = 0; wal_cleaner_is_behind(fx.wal); waited_ms += 10) {
+                assert_true(waited_ms < 10000);
+                sim_world_run_for(fx.world, 10 * SIM_MS);
+            }
+            assert_int_equal(wal_accepts(fx.wal), 0);
+            fx_append(&fx, g, ENTRIES + (2 * turn) + 1, 2, 1, BYTES);
+            fx_trim(&fx, g, (2 * turn) + 3);
+        }
+    }
+    fx_settle(&fx);
+    fx_reopen(&fx);
+    fx_assert_log(&fx, GROUPS, (2 * TURNS) + 1, ENTRIES + (2 * TURNS));
+    fx_free(&fx);
+}
+
+static void a_log_that_copies_have_filled_never_refuses_entries(void **state)
+{
+    write_with_thinly_spread_dead_entries(0);
+    write_with_thinly_spread_dead_entries(2 * SIM_MS);
+}
+
 /* In a log of few files, the end of the current file or the next tick would be too late. */
 static void the_cleaner_begins_as_soon_as_the_log_is_nearly_full(void **state)
 {
@@ -687,6 +730,7 @@ int main(void)
         cmocka_unit_test(files_that_become_free_together_are_used_again),
         cmocka_unit_test(live_entries_are_carried_out_of_mostly_dead_files),
         cmocka_unit_test(the_cleaner_waits_while_there_is_room),
+        cmocka_unit_test(a_log_that_copies_have_filled_never_refuses_entries),
         cmocka_unit_test(the_cleaner_begins_as_soon_as_the_log_is_nearly_full),
         cmocka_unit_test(a_file_grows_for_a_larger_entry_and_is_counted),
         cmocka_unit_test(replaced_entries_do_not_come_back_when_their_replacement_moves),
