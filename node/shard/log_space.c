@@ -9,10 +9,13 @@
 
 #define MIB(bytes) ((bytes) >> 20)
 
-static enum log_space_state state_of(const struct wal_space *space, enum log_space_state before)
+/* A log that its cleaner is about to bring below the limit does not become full. Its producers wait instead. */
+static enum log_space_state state_of(const struct shard *shard, const struct wal_space *space)
 {
+    enum log_space_state before = shard->log_space;
     uint64_t percent = space->limit_bytes == 0 ? 100 : space->used_bytes * 100 / space->limit_bytes;
-    if (space->used_bytes > space->limit_bytes || (before == LOG_SPACE_FULL && percent >= WAL_LEVEL_AGAIN)) {
+    if (before == LOG_SPACE_FULL ? percent >= WAL_LEVEL_AGAIN
+                                 : space->used_bytes > space->limit_bytes && !wal_cleaner_is_behind(shard->wal)) {
         return LOG_SPACE_FULL;
     }
     return percent >= (before == LOG_SPACE_ENOUGH ? WAL_LEVEL_WARN : WAL_LEVEL_CALM) ? LOG_SPACE_LOW
@@ -145,7 +148,7 @@ void log_space_turn(struct shard *shard)
     take_sample(shard, &space);
     uint64_t live_percent = live_bytes(&space) * 100 / MAX(space.limit_bytes, 1);
     atomic_store_explicit(&shard->live_percent, (uint32_t)MIN(live_percent, 100), memory_order_relaxed);
-    enum log_space_state state = state_of(&space, shard->log_space);
+    enum log_space_state state = state_of(shard, &space);
     group_host_space(shard->host, space_for_groups(&space, state));
     if (state == shard->log_space) {
         return;
@@ -155,6 +158,12 @@ void log_space_turn(struct shard *shard)
     log_event(shard->env->logger, lines[state].level, lines[state].event,
               "shard=%" PRIu32 " used_bytes=%" PRIu64 " limit_bytes=%" PRIu64 " limited_by=%s hint=%s", shard->id,
               space.used_bytes, space.limit_bytes, space.by_disk ? "disk" : "log.max.bytes", lines[state].hint);
+}
+
+bool log_space_awaits_cleaner(const struct shard *shard)
+{
+    return shard->log_space != LOG_SPACE_ENOUGH && wal_cleaner_is_behind(shard->wal) &&
+           (shard->log_space != LOG_SPACE_FULL || wal_accepts(shard->wal) == 0);
 }
 
 int log_space_accepts(struct shard *shard, char *text)

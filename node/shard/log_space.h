@@ -48,6 +48,8 @@ void log_space_turn(struct shard *shard);
 uint64_t log_space_full_in_s(const struct shard *shard, const struct wal_space *space);
 /* 0, or ERR_NO_SPACE with @text (ERRMSG_SIZE): which limit was reached and what to do. Counts refusals. */
 int log_space_accepts(struct shard *shard, char *text) MUST_USE;
+/* Whether new records should wait for the cleaner. A full log refuses them instead. */
+bool log_space_awaits_cleaner(const struct shard *shard);
 bool log_space_is_below(const struct shard *shard, enum wal_level level); /* with the dead bytes */
 /* Whether mirrors may append. They leave room for the other topics. */
 bool log_space_accepts_copies(const struct shard *shard);

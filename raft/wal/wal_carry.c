@@ -476,8 +476,10 @@ bool wal_cleaner_is_behind(const struct wal *wal)
     wal_space(wal, &space);
     uint64_t bytes = space.used_bytes + wal->queue_bytes;
     uint64_t percent_bytes = space.limit_bytes / 100;
+    /* Its own copies can exceed the limit until their originals are dropped. */
+    uint64_t copies_bytes = MUTANT(CLEANER_MAKES_LOG_FULL) ? 0 : wal_cleaners_room_bytes(wal) / 2;
 
-    if (bytes <= percent_bytes * WAL_LEVEL_BEHIND || space.used_bytes > space.limit_bytes) {
+    if (bytes <= percent_bytes * WAL_LEVEL_BEHIND || space.used_bytes > space.limit_bytes + copies_bytes) {
         return false;
     }
     bool is_last_room = bytes > percent_bytes * WAL_LEVEL_THROTTLE && !MUTANT(PRODUCERS_OUTRUN_CLEANER);

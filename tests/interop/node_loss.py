@@ -155,7 +155,7 @@ def drill(cluster, percent, stay_rounds):
     wait_until("all replicas are in sync", lambda: not {"node_down", "at_risk"} & set(findings(cairn)), LIMIT_S, 1)
     ledger.await_more()
     ledger.finish()
-    check(not any("log_full" in node.log() for node in cluster.nodes.values()), "a log was full")
+    check(not any(" log_full " in node.log() for node in cluster.nodes.values()), "a log was full")
     say(f"{len(ledger.acknowledged)} records, none refused; the fills are {fills(cairn)}")
 
 

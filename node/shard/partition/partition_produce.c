@@ -102,7 +102,7 @@ static bool log_space_admits(struct partition *p)
 {
     struct shard *shard = p->replica.shard;
 
-    if (shard->log_space == LOG_SPACE_ENOUGH || !wal_cleaner_is_behind(shard->wal)) {
+    if (!log_space_awaits_cleaner(shard)) {
         return true;
     }
     if (list_empty(&p->held_link)) {
@@ -115,7 +115,7 @@ void partition_wake_held(struct shard *shard)
 {
     struct list *held = &shard_partitions(shard)->held_for_cleaner;
 
-    while (!list_empty(held) && !wal_cleaner_is_behind(shard->wal)) {
+    while (!list_empty(held) && !log_space_awaits_cleaner(shard)) {
         partition_wake_waiting(list_entry(list_pop_front(held), struct partition, held_link));
     }
 }

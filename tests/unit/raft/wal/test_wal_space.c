@@ -181,6 +181,38 @@ static void a_log_that_copies_have_filled_never_refuses_entries(void **state)
     write_with_thinly_spread_dead_entries(2 * SIM_MS);
 }
 
+static void producers_wait_while_the_copies_of_the_cleaner_exceed_the_limit(void **state)
+{
+    enum { TURNS = 200 };
+    unsigned exceeded_ms = 0;
+    struct wal_space space;
+    struct fx fx;
+
+    fx_init(&fx, 48);
+    fx_open(&fx);
+    fx_create(&fx, NOISE, 1, true);
+    fx_create(&fx, 1, 11, true);
+    for (uint64_t i = 0; i < TURNS; i++) {
+        fx_append(&fx, 1, 1 + (4 * i), 4, 1, 4000);
+        fx_append(&fx, NOISE, 1 + i, 1, 1, 4000);
+    }
+    fx_settle(&fx);
+    wal_space(fx.wal, &space);
+    fx.params.size_max_bytes = fx.params.reserve_bytes + space.used_bytes + (fx.params.file_size_bytes / 2);
+    fx_trim(&fx, NOISE, TURNS + 1);
+    fx_settle(&fx);
+    fx_reopen(&fx);
+    sim_node_disk_knobs(fx.node)->call_ns = 2 * SIM_MS;
+    for (unsigned ms = 0; ms < 3000; ms++) {
+        sim_world_run_for(fx.world, SIM_MS);
+        exceeded_ms += wal_accepts(fx.wal) != 0;
+        assert_true(wal_accepts(fx.wal) == 0 || wal_cleaner_is_behind(fx.wal));
+    }
+    assert_true(exceeded_ms > 0);
+    assert_int_equal(wal_accepts(fx.wal), 0);
+    fx_free(&fx);
+}
+
 /* In a log of few files, the end of the current file or the next tick would be too late. */
 static void the_cleaner_begins_as_soon_as_the_log_is_nearly_full(void **state)
 {
@@ -731,6 +763,7 @@ int main(void)
         cmocka_unit_test(live_entries_are_carried_out_of_mostly_dead_files),
         cmocka_unit_test(the_cleaner_waits_while_there_is_room),
         cmocka_unit_test(a_log_that_copies_have_filled_never_refuses_entries),
+        cmocka_unit_test(producers_wait_while_the_copies_of_the_cleaner_exceed_the_limit),
         cmocka_unit_test(the_cleaner_begins_as_soon_as_the_log_is_nearly_full),
         cmocka_unit_test(a_file_grows_for_a_larger_entry_and_is_counted),
         cmocka_unit_test(replaced_entries_do_not_come_back_when_their_replacement_moves),
