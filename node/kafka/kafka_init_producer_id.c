@@ -26,6 +26,10 @@ static void answer(struct kafka_request *r, int16_t code, int64_t producer_id, i
 static void initialized(struct service_init_producer *init)
 {
     struct state *s = container_of(init, struct state, init);
+
+    if (init->error == ERR_LEADER_NOT_READY) {
+        kafka_send_away_if_outdated(s->r, true);
+    }
     answer(s->r, kafka_error_from_err(init->error, KAFKA_COORDINATOR), init->producer_id, init->epoch);
 }
 

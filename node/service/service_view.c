@@ -153,6 +153,18 @@ uint32_t service_metadata_voters(const struct service *s, uint32_t nodes[CORE_ME
     return n;
 }
 
+bool service_majority_may_run(const struct service *s)
+{
+    uint32_t voters[CORE_MEMBERS_MAX];
+    uint32_t n = service_metadata_voters(s, voters);
+    uint32_t stopped = 0;
+
+    for (uint32_t i = 0; i < n; i++) {
+        stopped += service_peer_quality(s, voters[i]).is_stopped;
+    }
+    return n - stopped > n / 2;
+}
+
 bool service_node_alive(const struct service *s, uint32_t node)
 {
     return s->hub == NULL ? cluster_node_alive(service_cluster(s), node)

@@ -17,6 +17,7 @@ bool service_is_formed(const struct service *s); /* it is part of a cluster */
 bool service_is_current(const struct service *s);
 /* See node/cluster/condition.h. */
 bool service_is_cut_off(const struct service *s);
+bool service_majority_may_run(const struct service *s); /* false: most metadata voters are known to be stopped */
 /* This node does not hear some running nodes, or most nodes, so others may know leaders that it does not. */
 bool service_misses_peers(const struct service *s);
 bool service_node_behind_cut(const struct service *s, uint32_t node); /* most nodes hear it, but this one does not */

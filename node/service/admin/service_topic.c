@@ -592,6 +592,26 @@ void service_init_producer(struct service *s, const struct service_context *ctx,
     serve_initializing(s);
 }
 
+/* A node that is cut off gets no producer ids, but the other nodes may. So its clients must not wait for the allocation
+ * to time out: Kafka's responses leave in order, and a producer that waits gets no metadata either. Refusing once in a
+ * tick also limits the rate of retries. */
+void service_admin_tick(struct service *s)
+{
+    struct list refused;
+
+    if (list_empty(&s->admin->initializing) || !service_is_cut_off(s) || !service_majority_may_run(s)) {
+        return;
+    }
+    list_init(&refused);
+    list_splice_back(&refused, &s->admin->initializing);
+    while (!list_empty(&refused)) {
+        struct service_init_producer *i = list_entry(list_pop_front(&refused), struct service_init_producer, link);
+        /* A transactional producer must look for its coordinator again. Others have none. */
+        i->error = i->transaction != NULL ? ERR_NOT_LEADER : ERR_LEADER_NOT_READY;
+        i->done(i);
+    }
+}
+
 int service_init_admin(struct service *s)
 {
     s->admin = calloc(1, sizeof *s->admin);

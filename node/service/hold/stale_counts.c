@@ -4,7 +4,6 @@
 #include "node/service/service_internal.h"
 #include "node/service/service_view.h"
 #include "proto/base/mutant.h"
-#include "raft/transport/quality.h"
 
 #define STALL_MS (UINT64_C(2) * SERVICE_TICK_MS)
 
@@ -72,19 +71,7 @@ bool stale_counts_must_wait(struct stale_counts *c)
     return c->is_unconfirmed && env_now_ms(c->service->env) < c->wait_until_ms;
 }
 
-static bool majority_may_run(const struct service *s)
-{
-    uint32_t voters[CORE_MEMBERS_MAX];
-    uint32_t n = service_metadata_voters(s, voters);
-    uint32_t stopped = 0;
-
-    for (uint32_t i = 0; i < n; i++) {
-        stopped += service_peer_quality(s, voters[i]).is_stopped;
-    }
-    return n - stopped > n / 2;
-}
-
 bool stale_counts_are_possible(const struct stale_counts *c)
 {
-    return c->is_unconfirmed && majority_may_run(c->service) && !MUTANT(ORDER_OLD_COUNT_WHILE_CUT_OFF);
+    return c->is_unconfirmed && service_majority_may_run(c->service) && !MUTANT(ORDER_OLD_COUNT_WHILE_CUT_OFF);
 }

@@ -8,6 +8,7 @@
 #include <cmocka.h>
 
 #include "node/cluster/condition.h"
+#include "proto/kafka/messages/init_producer_id.h"
 #include "proto/native/access.pb-c.h"
 #include "tests/unit/node/fixture/access_calls.h"
 #include "tests/unit/node/fixture/kafka_calls.h"
@@ -256,6 +257,72 @@ static void a_partition_that_needs_a_sick_node_refuses_batches_at_once(void **st
     door_close(&d);
 }
 
+/* ---- producer ids, of which the node has none in stock ---- */
+
+#define INIT_VERSION 4
+#define NOTICE_MS 6000 /* until the node knows that it is cut off */
+
+/* @transactional_id NULL: an idempotent producer. */
+static void send_init_producer_id(const char *transactional_id)
+{
+    struct kafka_init_producer_id_request m;
+
+    kafka_init_producer_id_request_init(&m);
+    m.transactional_id = kafka_string(transactional_id);
+    m.transaction_timeout_ms = 60000;
+    kafka_door_send(&k, KAFKA_API_INIT_PRODUCER_ID, INIT_VERSION, &m);
+}
+
+static int16_t received_init_error(uint64_t limit_ms)
+{
+    struct kafka_init_producer_id_response r;
+
+    assert_true(kafka_door_wait(&k, KAFKA_API_INIT_PRODUCER_ID, INIT_VERSION, &r, limit_ms));
+    return r.error_code;
+}
+
+static void a_cut_off_node_sends_new_producers_away(void **state)
+{
+    open_cluster();
+    block_peers(true);
+    door_run(&d, NOTICE_MS);
+    kafka_door_open(&k, &d, SICK);
+    send_init_producer_id(NULL);
+    assert_int_equal(received_init_error(1000), KAFKA_ERROR_COORDINATOR_LOAD_IN_PROGRESS);
+    send_init_producer_id("payments");
+    assert_int_equal(received_init_error(1000), KAFKA_ERROR_NOT_COORDINATOR);
+    assert_false(k.ended); /* the connection is new */
+    door_run(&d, 5000);
+    send_init_producer_id(NULL);
+    door_run(&d, 1000);
+    assert_true(k.ended);
+    kafka_door_close(&k);
+
+    block_peers(false);
+    door_run(&d, NOTICE_MS);
+    kafka_door_open(&k, &d, SICK);
+    send_init_producer_id(NULL);
+    assert_int_equal(received_init_error(ANSWER_MS), 0);
+    kafka_door_close(&k);
+    door_close(&d);
+}
+
+/* No other node could help, and some clients retry only a few times. */
+static void the_last_running_node_lets_new_producers_wait(void **state)
+{
+    open_cluster();
+    door_kill(&d, 1);
+    door_kill(&d, 2);
+    door_run(&d, NOTICE_MS);
+    kafka_door_open(&k, &d, SICK);
+    send_init_producer_id(NULL);
+    door_run(&d, 10000);
+    door_start(&d, 1);
+    assert_int_equal(received_init_error(15000), 0);
+    kafka_door_close(&k);
+    door_close(&d);
+}
+
 /* ---- partitions that are added while a node is absent ---- */
 
 #define AT_ONCE_MS 300 /* a response waits 150 ms for missing leaders */
@@ -374,6 +441,8 @@ int main(void)
         cmocka_unit_test(a_node_that_lacks_a_topic_does_not_list_all_topics),
         cmocka_unit_test(a_partition_that_needs_a_sick_node_refuses_batches_at_once),
         cmocka_unit_test(a_node_that_lacks_a_user_is_fenced_until_it_has_it),
+        cmocka_unit_test(a_cut_off_node_sends_new_producers_away),
+        cmocka_unit_test(the_last_running_node_lets_new_producers_wait),
         cmocka_unit_test(a_node_that_was_frozen_tells_the_new_count),
         cmocka_unit_test(a_node_that_restarts_tells_the_new_count),
         cmocka_unit_test(a_cut_off_node_never_tells_producers_the_old_count),
