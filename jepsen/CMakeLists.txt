@@ -16,6 +16,9 @@ add_test(NAME jepsen_run
          COMMAND Python3::Interpreter -B ${CMAKE_CURRENT_SOURCE_DIR}/run --build-dir ${CMAKE_BINARY_DIR} --seconds 60 --seed 1
                  --out ${CMAKE_BINARY_DIR}/jepsen/runs/ctest --faults kill,pause,partition,power,clock --allow unavailable)
 set_tests_properties(jepsen_run PROPERTIES LABELS "jepsen;slow" TIMEOUT 600 SKIP_RETURN_CODE 77 COST 200)
+add_test(NAME jepsen_network
+         COMMAND Python3::Interpreter -B ${CMAKE_SOURCE_DIR}/tests/unit/jepsen/test_network.py $<TARGET_FILE:jepsen_switch>)
+set_tests_properties(jepsen_network PROPERTIES LABELS jepsen TIMEOUT 300 SKIP_RETURN_CODE 77)
 add_test(NAME jepsen_io_threads
          COMMAND Python3::Interpreter -B ${CMAKE_CURRENT_SOURCE_DIR}/run --build-dir ${CMAKE_BINARY_DIR} --seconds 120 --seed 1
                  --out ${CMAKE_BINARY_DIR}/jepsen/runs/io_threads --faults all --io-threads 2 --allow unavailable)

@@ -1,9 +1,13 @@
 """The network of a run: one namespace for each node, and one for the clients (port 0, where this program lives). Every
 packet goes through native/switch.c."""
+import os
 import subprocess
 import threading
 
 MTU = 1500
+# The switch does the work of all nodes' networks. With only one process's share of a busy machine, it delays all packets
+# for seconds: a fault that is in no history.
+SWITCH_NICE = -20
 NOTHING = (0, 0, 0, 0, 0)
 CUT = (1000, 0, 0, 0, 0)
 FAR = (0, 15000, 0, 0, 0)  # between clients and nodes, so that many answers are on their way when a fault strikes
@@ -26,6 +30,10 @@ class Network:
                                         stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True, bufsize=1)
         if self.process.stdout.readline() != "ready\n":
             raise RuntimeError("the switch did not start")
+        try:
+            os.setpriority(os.PRIO_PROCESS, self.process.pid, SWITCH_NICE)
+        except PermissionError:
+            print("jepsen: the switch cannot get a higher priority without CAP_SYS_NICE, so load can stall the network", flush=True)
         for port in self.ports:
             where = ["ip"] if port == 0 else ["ip", "-n", "n%d" % port]
             subprocess.run(where + ["address", "add", address(port) + "/24", "dev", "net0"], check=True)
