@@ -15,6 +15,9 @@ OFFSETS_TOPIC = "__consumer_offsets"
 OFFSET_COMMIT_KEY = b"\0\1"
 POLL_S = 0.5
 METADATA_S = 5
+# If list_topics() finds a topic that librdkafka has just marked as deleted, and with the same id, librdkafka takes that
+# for outdated metadata, and produce() fails for this long. The default of 30 s is the whole limit for progress.
+PROPAGATION = {"topic.metadata.propagation.max.ms": 10000}
 
 
 class Client(threading.Thread):
@@ -62,7 +65,7 @@ class Client(threading.Thread):
         consumer.close()
 
     def produce(self) -> None:
-        idempotent = {**self.config, "enable.idempotence": True, "partitioner": "murmur2"}
+        idempotent = {**self.config, **PROPAGATION, "enable.idempotence": True, "partitioner": "murmur2"}
         config = self.config if self.role == "default" else idempotent
         transactional = self.role == "transactional"
         producer = Producer({**config, "transactional.id": self.name} if transactional else config)
