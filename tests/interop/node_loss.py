@@ -1,9 +1,9 @@
 #!/usr/bin/python3
 """A cluster loses a node, heals and gets it back, under librdkafka's default clients: node_loss.py BUILD_DIR DRILL...
 
-A drill is NODES:PERCENT, followed by :racks, or by :long if the node stays away for minutes. Retention keeps the fullest
-log at that fill. No write may be refused, a consumer must get every acknowledged record, and "cairn cluster what-if"
-must have predicted each survivor's fill."""
+A drill is NODES:PERCENT, followed by :racks, or by :long if the node stays away for minutes. Retention keeps the
+fullest log at that fill. No write may be refused, a consumer must get every acknowledged record, and
+"cairn cluster what-if" must have predicted each survivor's fill."""
 
 import collections
 import os
