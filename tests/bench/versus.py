@@ -67,7 +67,7 @@ HISTORIES = ("history", "singles", "mixed", "busy", *COMPANY)  # topics that are
 KAFKA_FILLERS = 16  # one producer of such batches takes Kafka minutes; its files are the same with more
 FREED_LIMIT_S = 15
 PACED = ("paced", "acks")  # commands that send at a fixed rate
-BEHIND_US = 100_000  # a median latency above this is the length of a backlog, and says nothing about a single record
+BEHIND_US = 500_000  # a median latency above this is the length of a backlog, and says nothing about a single record
 
 # @command is one of kafka/Load.java, or "small" for small_load. @units names figures of its result; the first is the main
 # one. Topics other than HISTORIES are created for each measurement. @disk is what the disk must do.
