@@ -141,6 +141,7 @@ NATIVE = [
     Case("describe_schedules:find_scheduled_record", "read topic", key=None, limit=1),
     Case("dead_letters:list_dead_letters", "describe group, read topic"),
     Case("dead_letters", "read group, read topic", action=2),
+    Case("dead_letters:take_some_dead_letters", "read group, read topic", action=2, max_letters=1),
     Case("dead_letters", "read group, read topic, write topic", action=1),
     Case("commit_offsets", "read group", generation=1),  # from no member, so it fails before any topic counts
     Case("commit_offsets:reset_offsets", "read group, read topic", member="", generation=-1, offset=7),

@@ -464,7 +464,8 @@ const struct command command_dead_discard = {
     .operands = "GROUP",
     .examples = "  cairn dead discard billing --until 7d --dry-run\n  cairn dead discard billing --key order-7 --yes\n",
     .notes = "They stay in the topic until its retention ends, but are not listed or redriven any more. Other "
-             "letters of the same records stay open, with a warning.",
+             "letters of the same records stay open, with a warning. If a command with --limit fails with an unknown "
+             "outcome, list the letters before you repeat it.",
     .args = args,
     .run = run,
 };

@@ -22,6 +22,13 @@ bool queue_request_changes(const Cairn__Native__QueueAsk *request)
            (letters != NULL && letters->action != LETTERS_LIST && !letters->dry_run);
 }
 
+/* A second attempt would take the next letters, and so more than the limit. */
+static bool takes_some_letters(const Cairn__Native__QueueAsk *request)
+{
+    return request->verb == QUEUE_LETTERS && queue_request_changes(request) && request->letters->max_letters > 0 &&
+           !MUTANT(LIMITED_DISCARD_REPEATED);
+}
+
 void queue_call_leader(struct task *t, const Cairn__Native__QueueAsk *request, uint64_t deadline_ms,
                        peer_response_cb *cb, void *data)
 {
@@ -30,6 +37,7 @@ void queue_call_leader(struct task *t, const Cairn__Native__QueueAsk *request, u
                                    .group = request->raft_group,
                                    .deadline_ms = deadline_ms,
                                    .changes = queue_request_changes(request),
+                                   .once = takes_some_letters(request),
                                    .data = data};
 
     task_call(t, &call, cb);

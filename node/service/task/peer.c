@@ -190,7 +190,7 @@ static void attempt_ended(struct call_op *o, int error, void *message)
     struct env *env = o->op.task->service->env;
     bool retriable = error != 0 && (o->call.retriable != NULL ? o->call.retriable(error) : err_retriable(error));
 
-    if (retriable && env_now_ms(env) < o->call.deadline_ms) {
+    if (retriable && env_now_ms(env) < o->call.deadline_ms && !(o->call.once && o->may_be_done)) {
         free_decoded(rows[o->call.name].response, message);
         env_timer_start(env, &o->retry, RETRY_MS);
         return;

@@ -27,6 +27,7 @@ struct peer_call {
     uint64_t deadline_ms;         /* failed attempts are repeated until then; 0: one attempt. Each may take 5 s */
     bool (*retriable)(int error); /* NULL: err_retriable() */
     bool changes; /* after an attempt that may have taken effect, a failure is ERR_UNKNOWN_OUTCOME (I4) */
+    bool once;    /* with @changes: no attempt follows such a one, because it would have a further effect */
     void *data;
 };
 

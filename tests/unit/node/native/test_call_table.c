@@ -14,6 +14,7 @@
 #include "node/service/service_bulk.h"
 #include "proto/native/forward.pb-c.h"
 #include "proto/native/merge.h"
+#include "proto/native/queue.pb-c.h"
 #include "tests/unit/node/fixture/access_calls.h"
 
 static const char *const case_names[CALL_CASES] = {
@@ -74,6 +75,8 @@ static void try_field(const ProtobufCMessageDescriptor *type, const ProtobufCFie
 
 static int setup(void **state)
 {
+    Cairn__Native__DeadLettersRequest two_fields = CAIRN__NATIVE__DEAD_LETTERS_REQUEST__INIT;
+
     for (const struct call_row *row = call_rows; row < call_rows + CALL_INDEXES; row++) {
         if (row->request != NULL) {
             void *empty = message_new(row->request);
@@ -84,6 +87,9 @@ static int setup(void **state)
             try_field(row->request, &row->request->fields[i]);
         }
     }
+    two_fields.action = 1;
+    two_fields.max_letters = 1;
+    keep_if_first(&two_fields.base);
     door_defaults(&d);
     d.console = true;
     door_open(&d, 3);
@@ -156,7 +162,7 @@ static void only_these_requests_are_never_repeated(void **state)
                                " RELEASE_PARTITIONS DELETE_TOPIC undelete_topic"
                                " purge_topic DELETE_GROUPS QUEUE_FETCH MOVE_PARTITIONS recover_with_loss FORWARD"
                                " change_restore create_or_delete_mirror CHECK_MIRROR ALTER_ACCESS"
-                               " delete_from_registry");
+                               " delete_from_registry take_some_dead_letters");
 }
 
 static void too_many_groups_or_partitions_are_refused(void **state)

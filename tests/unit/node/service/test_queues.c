@@ -311,6 +311,71 @@ static void a_redrive_whose_answer_is_dropped_has_an_unknown_outcome(void **stat
     assert_null(strstr(pass.text, "has not answered"));
 }
 
+static size_t count_letters(void)
+{
+    Cairn__Native__DeadLettersRequest m = CAIRN__NATIVE__DEAD_LETTERS_REQUEST__INIT;
+
+    m.group = TEXT("g");
+    Cairn__Native__DeadLettersResponse *r =
+        ask_node(1, CALL_DEAD_LETTERS, &m, &cairn__native__dead_letters_response__descriptor);
+    size_t n = r->n_letters;
+
+    cairn__native__dead_letters_response__free_unpacked(r, NULL);
+    return n;
+}
+
+struct growing_log {
+    struct group *group;
+    uint64_t last;
+};
+
+static bool has_grown(void *data)
+{
+    const struct growing_log *log = data;
+
+    return core_last(group_core(log->group)) > log->last;
+}
+
+static void a_limited_discard_is_not_repeated_after_a_lost_response(void **state)
+{
+    Cairn__Native__DeadLettersRequest m = CAIRN__NATIVE__DEAD_LETTERS_REQUEST__INIT;
+    struct member member;
+    struct uuid dead;
+
+    assert_int_equal(door_create_topic(&d, "dlq.g", 1, 3, &dead), 0);
+    set_topic_config("dlq.g", "errors.deadletterqueue.group.enable", "true");
+    set_config("group.g.errors.deadletterqueue.topic.name", "dlq.g");
+    set_config("group.g.share.delivery.count.limit", "2");
+    set_config("group.g.share.record.lock.duration.ms", "500");
+    assert_int_equal(count_delivered("g", 0), 0);
+    write_records(&topic, 0, 5);
+    for (int i = 0; i < 20 && count_letters() < 5; i++) {
+        member_open(&member, "g", 0);
+        (void)member_poll(&member);
+        door_run(&d, 2000);
+        member_close(&member);
+    }
+    assert_int_equal(count_letters(), 5);
+
+    unsigned leader = door_leader(&d, &dead, 0);
+    unsigned other = (leader % 3) + 1;
+    struct door_conn *c = door_connect_admin(&d, other);
+    struct growing_log log = {.group = leader_partition(&dead)->replica.group};
+
+    log.last = core_last(group_core(log.group));
+    m.group = TEXT("g");
+    m.action = LETTERS_DISCARD;
+    m.max_letters = 2;
+    uint32_t correlation = door_send(c, CALL_DEAD_LETTERS, &m.base, NULL, 0);
+    assert_true(door_until(&d, has_grown, &log, 10000));
+    sim_net_reset(d.world, d.nodes[leader - 1].machine, d.nodes[other - 1].machine);
+    struct door_answer *answer = door_wait(c, correlation, 10000);
+    door_run(&d, 3000);
+    assert_int_equal(count_letters(), 3);
+    assert_int_equal(answer->header.status, ERR_UNKNOWN_OUTCOME);
+    door_answer_free(answer);
+}
+
 /* ---- configs ----------------------------------------------------------------------------------------------------- */
 
 static void only_partitions_whose_rules_change_are_woken(void **state)
@@ -413,6 +478,7 @@ int main(void)
         TEST(a_record_that_cannot_be_parsed_is_not_skipped),
         TEST(half_a_batch_is_freed_when_its_source_falls_silent),
         TEST(a_redrive_whose_answer_is_dropped_has_an_unknown_outcome),
+        TEST(a_limited_discard_is_not_repeated_after_a_lost_response),
         TEST(only_partitions_whose_rules_change_are_woken),
         TEST(switching_retries_on_makes_a_group_read_committed),
         TEST(configs_that_could_have_no_effect_are_refused),
