@@ -1,7 +1,9 @@
 /* One segment on its way to the bucket. Once it is built it holds no buffers of the pool, so a slow bucket takes no
  * memory from producers (I10). */
+#include <assert.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 #include <sys/param.h>
 
 #include "node/shard/shard_bucket.h"
@@ -184,6 +186,30 @@ static void built(struct env_work *work)
     }
 }
 
+/* While the batches were read, the log start or the local start may have passed some of them. The partition has then
+ * forgotten their aborted transactions, so the footer would call them committed. Nobody needs these batches any more.
+ * Beginning again instead would store nothing as long as retention moves during every read. */
+static void drop_passed_batches(struct tier_upload *u)
+{
+    int64_t aborts_from = partition_aborts_from(u->owner->partition);
+    size_t n = 0;
+
+    for (; n < u->n_batches; n++) {
+        struct record_batch_header h;
+        int rv = record_batch_peek(u->batches[n]->data, u->batches[n]->length, &h);
+        assert(rv == 0); /* take_batch() has read it */
+        int64_t end = record_batch_offset_next(&h);
+        if (end > aborts_from || MUTANT(TIER_UPLOAD_OUTLIVES_ABORTS)) {
+            break;
+        }
+        u->segment.ref.name.begin = end;
+        u->size_bytes -= ENTRY_HEADER_SIZE + u->batches[n]->length;
+        entry_release(u->batches[n]);
+    }
+    u->n_batches -= n;
+    memmove((void *)u->batches, (void *)(u->batches + n), u->n_batches * sizeof(void *));
+}
+
 static int list_aborted(struct tier_upload *u)
 {
     const struct segment_name *name = &u->segment.ref.name;
@@ -209,6 +235,7 @@ static void start_building(struct tier_upload *u)
 {
     struct env *env = u->shard->shard->env;
 
+    drop_passed_batches(u);
     u->input = (struct segment_input){
         .id = env_random(env),
         .begin = u->segment.ref.name.begin,

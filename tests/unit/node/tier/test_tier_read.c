@@ -9,6 +9,7 @@
 #include "node/shard/partition/partition_lag.h"
 #include "node/shard/partition/partition_look.h"
 #include "node/shard/partition/partition_tiered.h"
+#include "node/shard/tier/tier_internal.h"
 #include "proto/kafka/messages/add_partitions_to_txn.h"
 #include "proto/kafka/messages/api_versions.h"
 #include "proto/kafka/messages/delete_records.h"
@@ -19,6 +20,7 @@
 #include "proto/kafka/messages/list_offsets.h"
 #include "proto/kafka/messages/produce.h"
 #include "proto/record/record_builder.h"
+#include "raft/wal/wal.h"
 #include "tests/sim/oracle/abort_filter.h"
 #include "tests/sim/world/bucket.h"
 #include "tests/unit/node/fixture/queue_calls.h"
@@ -28,6 +30,7 @@
 #define RECORDS_MAX 1000
 #define VALUE_BYTES 1000
 #define LIMIT_MS 600000
+#define SLOW_READ_MS 5000
 
 struct producer {
     const char *name;
@@ -401,6 +404,92 @@ static void committed_readers_see_the_same_from_every_offset(void **state)
         assert_int_equal(r.errors, 0);
     }
     read_to_end(&(struct reader){.max_wait_ms = 500});
+}
+
+/* The end of an upload's read, which the test delays. */
+static struct {
+    struct wal_read *read;
+    void (*done)(struct wal_read *read, int status);
+    int status;
+    struct timer timer;
+} slow;
+
+static void end_slow_read(struct timer *timer)
+{
+    slow.read->done = slow.done;
+    slow.done(slow.read, slow.status);
+}
+
+static void delay_read(struct wal_read *read, int status)
+{
+    slow.status = status;
+    timer_init(&slow.timer, end_slow_read);
+    env_timer_start(shards_at(shards(), 0)->env, &slow.timer, SLOW_READ_MS);
+}
+
+/* NULL: no upload is reading its batches. */
+static struct tier_upload *reading_upload(void)
+{
+    struct list *uploads = &tier_shard_of(shards_at(shards(), 0))->uploads;
+    struct tier_upload *u = list_empty(uploads) ? NULL : list_entry(uploads->next, struct tier_upload, link);
+
+    return u != NULL && u->state == TIER_READING ? u : NULL;
+}
+
+static bool is_reading(void *data)
+{
+    return reading_upload() != NULL;
+}
+
+/* Offsets 0 to 2 are an aborted transaction, and so are 3 to 6. They make one segment, which is due after a minute. */
+static void delete_while_an_upload_reads(int64_t offset)
+{
+    static struct producer a = {.name = "a"};
+
+    for (int records = 2; records <= 3; records++) {
+        begin_transaction(&a);
+        for (int i = 0; i < records; i++) {
+            write_to(0, &a, 1);
+        }
+        end_transaction(&a, false);
+    }
+    write_plain(2);
+    set_topic_config("t", "remote.storage.enable", "true");
+    set_topic_config("t", "local.retention.ms", "1");
+    wal_cache_shrink(shards_at(shards(), 0)->wal, 0);
+    assert_true(sim_world_run_until_true(d.world, is_reading, NULL, LIMIT_MS * SIM_MS));
+    slow.read = &reading_upload()->read;
+    slow.done = slow.read->done;
+    slow.read->done = delay_read;
+    delete_records(offset);
+    assert_true(is_reading(NULL));
+    door_run(&d, 2 * SLOW_READ_MS);
+    assert_false(is_reading(NULL));
+}
+
+/* The partition forgets the first transaction, so the footer cannot list it. */
+static void a_segment_omits_what_was_deleted_while_it_was_read(void **state)
+{
+    const int64_t log_start = 4;
+
+    delete_while_an_upload_reads(log_start);
+    const struct tier_state *tier = partition_fsm_tier(partition(0)->fsm);
+    assert_int_equal(tier->n, 1);
+    assert_int_equal(tier->segments[0].ref.name.begin, log_start);
+    assert_true(is_all_tiered(NULL));
+    read_to_end(&(struct reader){.offsets = {log_start}, .max_wait_ms = 100, .committed = true});
+}
+
+static void uploads_go_on_after_a_whole_segment_was_deleted_while_it_was_read(void **state)
+{
+    const int64_t log_start = 9;
+
+    delete_while_an_upload_reads(log_start);
+    assert_int_equal(n_written, log_start);
+    write_plain(2);
+    move_to_bucket();
+    assert_int_equal(partition_fsm_tier(partition(0)->fsm)->segments[0].ref.name.begin, log_start);
+    read_to_end(&(struct reader){.offsets = {log_start}, .max_wait_ms = 100, .committed = true});
 }
 
 static void a_faulty_bucket_only_delays_readers(void **state)
@@ -825,6 +914,8 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         TEST(committed_readers_see_the_same_from_every_offset),
+        TEST(a_segment_omits_what_was_deleted_while_it_was_read),
+        TEST(uploads_go_on_after_a_whole_segment_was_deleted_while_it_was_read),
         TEST(a_faulty_bucket_only_delays_readers),
         TEST(a_lost_or_damaged_segment_is_named_and_never_skipped),
         TEST(a_cold_partition_delays_no_other),
