@@ -543,15 +543,31 @@ static int64_t other_topics_bytes(const struct full *f)
     return bytes;
 }
 
+/* What retention keeps of all partitions together. */
+static int64_t steady_bytes(const struct full *f)
+{
+    int64_t other_bytes = other_topics_bytes(f);
+
+    return (f->room_bytes / 100 * STEADY_PERCENT) -
+           (other_bytes > f->room_bytes / 100 * OTHERS_PERCENT ? other_bytes : 0);
+}
+
+/* The last rounds of erasure must complete, so they need room for the copy of one partition. */
+static void stop(struct fleet *c)
+{
+    struct full *f = c->full;
+
+    if (full_is_steady(f) && c->params->erase) {
+        set(f, "retention.bytes", steady_bytes(f) / (f->partitions + 1));
+    }
+}
+
 static void verify(struct fleet *c)
 {
     struct full *f = c->full;
 
     if (full_is_steady(f)) {
-        int64_t other_bytes = other_topics_bytes(f);
-        if (other_bytes > f->room_bytes / 100 * OTHERS_PERCENT) {
-            set(f, "retention.bytes", ((f->room_bytes / 100 * STEADY_PERCENT) - other_bytes) / f->partitions);
-        }
+        set(f, "retention.bytes", steady_bytes(f) / f->partitions);
         write_steadily(f);
     }
     f->cuts = 0;
@@ -636,6 +652,7 @@ static bool is_on_small_node(const struct fleet *c, const struct metadata_partit
 const struct fleet_feature feature_full = {.configure = configure,
                                            .start = start,
                                            .strike = strike,
+                                           .stop = stop,
                                            .verify = verify,
                                            .free = free_full,
                                            .acts_on = is_on_small_node};
