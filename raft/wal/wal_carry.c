@@ -64,6 +64,11 @@ static bool is_costly_to_clean(const struct wal_file *file)
     return file->live_bytes * 100 > file->size * WAL_CLEAN_LIVE_FULL || cannot_shrink(file);
 }
 
+static bool is_never_cleaned(const struct wal_file *file)
+{
+    return file->live_bytes * 100 > file->size * WAL_CLEAN_LIVE_MOST || is_fresh_copy(file, WAL_CLEAN_LIVE_MOST);
+}
+
 static uint64_t dead_bytes_where(const struct wal *wal, bool (*matches)(const struct wal_file *file))
 {
     uint64_t bytes = 0;
@@ -84,6 +89,11 @@ uint64_t wal_freeable_bytes(const struct wal *wal)
     uint64_t staying_bytes = dead_bytes_where(wal, is_costly_to_clean);
 
     return dead_bytes - MIN(dead_bytes, staying_bytes);
+}
+
+uint64_t wal_staying_bytes(const struct wal *wal)
+{
+    return dead_bytes_where(wal, is_never_cleaned);
 }
 
 /* How many live bytes are carried together. If they fill whole files, they do not mix with new entries that die much
@@ -169,8 +179,7 @@ static void choose_for_room(struct wal *wal, const struct wal_space *space, uint
         struct wal_file *best = NULL;
         for (uint32_t s = 0; s < wal->n_slots; s++) {
             struct wal_file *file = wal->slots[s];
-            if (may_carry(file, now_ms) && file->live_bytes * 100 <= file->size * WAL_CLEAN_LIVE_MOST &&
-                !is_fresh_copy(file, WAL_CLEAN_LIVE_MOST) && (best == NULL || file->live_bytes < best->live_bytes)) {
+            if (may_carry(file, now_ms) && !is_never_cleaned(file) && (best == NULL || file->live_bytes < best->live_bytes)) {
                 best = file;
             }
         }

@@ -56,7 +56,11 @@ int pass_room_request(struct partition *p, int64_t end)
         return 0;
     }
     wal_make_room(wal, ceiling - MIN(ceiling, bytes));
-    return wal_cleaner_is_busy(wal) ? ERR_BUSY : ERR_NO_SPACE;
+    /* Under steady writes the cleaner is always busy, also if it can never free enough. */
+    uint64_t least_bytes = space.used_bytes - space.dead_bytes + wal_staying_bytes(wal);
+    bool may_fit = least_bytes + bytes <= ceiling || MUTANT(ERASE_WAITS_FOR_FUTILE_CLEANER);
+
+    return may_fit && wal_cleaner_is_busy(wal) ? ERR_BUSY : ERR_NO_SPACE;
 }
 
 bool pass_room_is_shared(const struct partition *p, int64_t end)

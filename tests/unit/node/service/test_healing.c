@@ -331,6 +331,25 @@ static void an_erasure_waits_instead_of_filling_the_log(void **state)
     assert_int_equal(d.full_lines, 0);
 }
 
+/* Another topic's records die at once, so the cleaner never rests. */
+static void an_erasure_without_room_is_reported_although_the_cleaner_is_busy(void **state)
+{
+    start_with_segments(4 * MIB);
+    create_loaded_topic(5);
+    fill_to(82);
+    set_topic_config("t", "retention.bytes", "-1");
+    erase_key("7");
+    assert_int_equal(door_create_topic(&d, "brief", 1, 3, &topic), 0);
+    set_topic_config("brief", "retention.bytes", "200000");
+    for (unsigned i = 0; i < 400 && !has_finding("erasure_blocked", "no room", ""); i++) {
+        for (unsigned k = 0; k < 4; k++) {
+            assert_int_equal(try_batch(0), 0);
+        }
+        door_run(&d, 100);
+    }
+    assert_true(has_finding("erasure_blocked", "no room", ""));
+}
+
 /* Each pass fits alone. What it replaces is spread over all files, and is too little for the cleaner's usual rule. */
 static void erase_in_all_partitions(uint32_t shards)
 {
@@ -463,6 +482,7 @@ int main(int argc, char **argv)
         SCENE(a_compacted_replica_is_healed_only_with_room_for_its_passes),
         SCENE(the_passes_of_many_partitions_do_not_outrun_the_cleaner),
         SCENE(an_erasure_waits_instead_of_filling_the_log),
+        SCENE(an_erasure_without_room_is_reported_although_the_cleaner_is_busy),
         SCENE(the_passes_of_an_erasure_wait_for_each_other_and_for_the_cleaner),
         SCENE(the_shards_take_turns_to_erase),
         SCENE(an_erasure_that_does_not_fit_goes_on_when_there_is_room),
