@@ -89,6 +89,8 @@ void queue_inherit_locks(struct queue_desk *d)
             uint32_t wait_ms = d->rules->renews ? left_of(INHERITED_LOCK_MS, &q->items[i]) : INHERITED_LOCK_MS;
             queue_time(d, i, QUEUE_LOCKED, MIN(left_of(d->rules->lock_ms, &q->items[i]), wait_ms));
             d->age_locks_ms = d->office->now_ms + 1000;
+        } else if (q->states[i] == QUEUE_RELEASED && MUTANT(NEW_LEADER_ENDS_DELAYS)) {
+            queue_set(q, i, QUEUE_READY);
         }
     }
 }

@@ -48,10 +48,14 @@ uint64_t clerk_due_ns(const struct clerk_books *b, uint32_t attempt, uint64_t ns
 }
 
 /* A leader measures a delay on its own clock (FAULTS.md). So it may be early by what that clock has gained, but only
- * in the groups that such a node has led. */
-static bool is_due(const struct clerk_books *b, uint64_t group, uint64_t due_ns)
+ * in the groups that such a node has led. A new leader counts from the time that the old one has stored for the
+ * failure (node/TIMERS.md), so it is also early by as much as its clock is ahead of that one's. */
+static bool is_due(const struct clerk_books *b, uint64_t group, uint64_t failed_ns, uint64_t due_ns)
 {
-    return sim_world_now(b->w->world) + oracle_leaders_clock_gain_ns(b->w->oracle, group) >= due_ns;
+    uint64_t gain_ns = oracle_leaders_clock_gain_ns(b->w->oracle, group);
+    uint64_t step_ns = oracle_leaders_clock_step_ns(b->w->oracle, group, failed_ns);
+
+    return sim_world_now(b->w->world) + gain_ns + step_ns >= due_ns;
 }
 
 /* ---- the share group --------------------------------------------------------------------------------------------- */
@@ -82,7 +86,7 @@ void clerk_handed_out(struct clerk_books *b, unsigned n, uint32_t attempt, uint6
             "is handed out after it was finished, or after a later one of its key");
     require(b, attempt <= b->attempts && (attempt > job->released || asked_ns < job->released_ns), n,
             "is handed out with a wrong count of attempts");
-    require(b, attempt <= job->released || is_due(b, b->groups[n / CLERK_OFFSETS], job->due_ns), n,
+    require(b, attempt <= job->released || is_due(b, b->groups[n / CLERK_OFFSETS], job->failed_ns, job->due_ns), n,
             "comes back before its delay has passed");
     /* Their last locks may have run out unseen. Then they must not come again, and must be dead in the end. */
     for (struct clerk_job *earlier = &b->jobs[n - n % CLERK_OFFSETS]; job->key != 0 && earlier < job; earlier++) {
@@ -105,6 +109,7 @@ void clerk_confirmed(struct clerk_books *b, unsigned n, uint32_t type, uint32_t 
     } else if (type == ACK_RELEASE && attempt > job->released) {
         job->released = attempt;
         job->released_ns = now_ns;
+        job->failed_ns = asked_ns;
         job->due_ns = clerk_due_ns(b, attempt, asked_ns);
     }
 }
@@ -147,7 +152,7 @@ void clerk_failure_retried(struct clerk_books *b, const struct record *r)
     require(b, header(r, "attempts") == f->retries + 1 && !dies_now(b, f), n,
             "of the ordinary group is retried too often");
     require(b, f->due_ns != 0, n, "of the ordinary group is retried without a failure");
-    require(b, is_due(b, b->failed_group, f->due_ns), n, "of the ordinary group is retried too early");
+    require(b, is_due(b, b->failed_group, f->failed_ns, f->due_ns), n, "of the ordinary group is retried too early");
     f->reports = ++f->retries;
     f->failing += now_ns < b->w->outage_ns;
     f->due_ns = 0;

@@ -66,7 +66,8 @@ struct committed {
 struct leadership {
     uint64_t term;
     unsigned node;
-    bool ready; /* it has served in this term */
+    bool ready;        /* it has served in this term, */
+    uint64_t ready_ns; /* since this time */
 };
 
 struct seen_state {

@@ -4,6 +4,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/param.h>
 
 #include "node/cluster/cluster_internal.h"
 #include "node/control/control_internal.h"
@@ -186,6 +187,37 @@ uint64_t oracle_leaders_clock_gain_ns(struct oracle *o, uint64_t group)
         most_ns = gain_ns > most_ns ? gain_ns : most_ns;
     }
     return most_ns;
+}
+
+/* A node whose clock is off by more uses the time of the others. */
+static int64_t tolerated_offset_ms(const struct oracle *o, const struct leadership *leader)
+{
+    int64_t offset_ms = sim_node_clock_offset_ms(o->machines[leader->node]);
+
+    return MAX(-CLUSTER_CLOCK_TOLERANCE_MS, MIN(offset_ms, CLUSTER_CLOCK_TOLERANCE_MS));
+}
+
+uint64_t oracle_leaders_clock_step_ns(struct oracle *o, uint64_t group, uint64_t since_ns)
+{
+    const struct seen_group *g = oracle_group(o, group);
+    uint64_t first_term = 0; /* no leader of an earlier term could commit anything new at @since_ns */
+    int64_t most_ms = 0;
+
+    for (size_t i = 0; i < g->n_leaders; i++) {
+        if (g->leaders[i].ready && g->leaders[i].ready_ns <= since_ns) {
+            first_term = MAX(first_term, g->leaders[i].term);
+        }
+    }
+    for (size_t i = 0; i < g->n_leaders; i++) {
+        const struct leadership *before = &g->leaders[i];
+        for (size_t j = 0; before->term >= first_term && j < g->n_leaders; j++) {
+            const struct leadership *after = &g->leaders[j];
+            if (after->term > before->term && after->ready) {
+                most_ms = MAX(most_ms, tolerated_offset_ms(o, after) - tolerated_offset_ms(o, before));
+            }
+        }
+    }
+    return (uint64_t)most_ms * SIM_MS;
 }
 
 void oracle_node_leaves(struct oracle *o, unsigned i)

@@ -314,10 +314,11 @@ static void note_leader(struct oracle *o, struct seen_replica *r, uint64_t repli
     }
 }
 
-static void note_ready(struct seen_group *g, uint64_t term)
+static void note_ready(struct seen_group *g, uint64_t term, uint64_t now_ns)
 {
     for (size_t i = g->n_leaders; i-- > 0;) {
         if (g->leaders[i].term == term) {
+            g->leaders[i].ready_ns = g->leaders[i].ready ? g->leaders[i].ready_ns : now_ns;
             g->leaders[i].ready = true;
             return;
         }
@@ -556,7 +557,7 @@ static void look(void *data, struct group *g)
         note_leader(o, r, g->replica, core_term(g->core));
     }
     if (g->ready) {
-        note_ready(r->group, g->lead_term);
+        note_ready(r->group, g->lead_term, sim_world_now(o->world));
     }
     r->leads = core_role(g->core) == CORE_LEADER;
     r->term = core_term(g->core);

@@ -23,6 +23,7 @@ struct clerk_job {
     uint64_t finished_ns; /* since then it must not be handed out */
     uint32_t released;    /* the last attempt whose release was confirmed, */
     uint64_t released_ns; /* when that was, */
+    uint64_t failed_ns;   /* when it was sent, */
     uint64_t due_ns;      /* and the earliest time for the next one */
     bool dead;
 };
@@ -33,6 +34,7 @@ struct clerk_failure {
     uint32_t retries; /* seen in o.retry */
     uint32_t reports; /* confirmed */
     int64_t first_report; /* of its newest failure: at this offset of o.failed, or later */
+    uint64_t failed_ns;   /* when that report was first sent */
     uint64_t due_ns;
     bool dead;
 };

@@ -322,7 +322,10 @@ static void report(struct hand *h)
     h->attempts[0] = f->retries + 1;
     f->first_report = f->due_ns != 0 ? f->first_report : removed_end(h->clerk->books.w->oracle, h->group);
     h->clerk->books.failed_group = h->group;
-    f->due_ns = f->due_ns != 0 ? f->due_ns : clerk_due_ns(&h->clerk->books, f->retries + 1, now_ns(h->clerk));
+    if (f->due_ns == 0) {
+        f->failed_ns = now_ns(h->clerk);
+        f->due_ns = clerk_due_ns(&h->clerk->books, f->retries + 1, f->failed_ns);
+    }
     write_batch(h, 0, &b, RECORD_BATCH_PLAIN);
 }
 

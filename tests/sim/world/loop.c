@@ -386,14 +386,22 @@ int64_t sim_world_wall_ms(const struct sim_world *world)
     return WALL_START_MS + (int64_t)(sim_world_now(world) / SIM_MS);
 }
 
+static int64_t wall_offset_ms(const struct sim_node *node, uint64_t now)
+{
+    int64_t drifting_ms = (int64_t)((now - node->wall_drift_since_ns) / SIM_MS);
+    return node->wall_offset_ms + drifting_ms * node->wall_drift_ppm / 1000000;
+}
+
+int64_t sim_node_clock_offset_ms(const struct sim_node *node)
+{
+    return wall_offset_ms(node, node->world->now);
+}
+
 static int64_t op_wall_ms(struct env *env)
 {
     struct sim_loop *loop = sim_loop_of(env);
-    const struct sim_node *node = loop->node;
     uint64_t now = sim_loop_now(loop);
-    int64_t drifting_ms = (int64_t)((now - node->wall_drift_since_ns) / SIM_MS);
-    return WALL_START_MS + (int64_t)(now / SIM_MS) + node->wall_offset_ms +
-           drifting_ms * node->wall_drift_ppm / 1000000;
+    return WALL_START_MS + (int64_t)(now / SIM_MS) + wall_offset_ms(loop->node, now);
 }
 
 static uint64_t op_random(struct env *env)

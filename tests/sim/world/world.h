@@ -213,6 +213,7 @@ void sim_loop_stall(struct env *env, uint64_t ns); /* this one thread does not r
 int64_t sim_world_wall_ms(const struct sim_world *world); /* what a right clock shows */
 /* Wall clock = the world's (1,700,000,000 s at 0) + @offset_ms + drift from now on. */
 void sim_node_set_clock(struct sim_node *node, int64_t offset_ms, int32_t drift_ppm);
+int64_t sim_node_clock_offset_ms(const struct sim_node *node); /* how far its wall clock is ahead of a right one now */
 /* Both clocks go on at this rate: the monotonic one until the power fails. */
 void sim_node_set_clock_rate(struct sim_node *node, uint32_t percent);
 uint64_t sim_node_clock_gain_ns(const struct sim_node *node); /* what rates above 100 % have added so far */
