@@ -119,6 +119,19 @@ static uint64_t bytes_between(const struct wal_group *log, uint64_t begin, uint6
     return bytes - largest;
 }
 
+/* A page of the index that is not in memory gives each entry its average length, to which the large heads add. So the
+ * pages are read before a violation is reported, except from a rotten disk: the node itself must find that out. */
+static bool really_exceeds(const struct wal_group *log, uint64_t begin, uint64_t end, uint64_t limit, bool is_rotten)
+{
+    for (uint64_t i = begin; i < end; i++) {
+        struct wal_page *page = *wal_index_page(&log->index, i);
+        if (page != NULL && page->chunks == NULL && (is_rotten || wal_page_need(log->index.wal, page) != 0)) {
+            return false;
+        }
+    }
+    return bytes_between(log, begin, end) > limit;
+}
+
 /* Beside its live records, an extract log has at most two segments: of a pass, or of what retention has deleted. Only a
  * backup may keep more, and a copy from another member, for as long as there is room. */
 static void check_bytes(struct oracle *o, struct seen_replica *r, const struct group *g, const struct partition *p)
@@ -134,8 +147,11 @@ static void check_bytes(struct oracle *o, struct seen_replica *r, const struct g
         return;
     }
     wal_group_info(x->log, &log);
+    uint64_t end = log.last_index + 1;
+    bool is_rotten = o->rotten[r->key.node];
     if (passes && shard_partitions(p->replica.shard)->compactor.ticket == x->ticket && x->ticket != r->whole_ticket &&
-        bytes_between(x->log, log.last_index + 1 - extract_added(g), log.last_index + 1) > limit) {
+        bytes_between(x->log, end - extract_added(g), end) > limit &&
+        really_exceeds(x->log, end - extract_added(g), end, limit, is_rotten)) {
         oracle_violation(o, "compaction: a pass of group %" PRIu64 " has written two segments without a head", g->id);
     }
     bool is_kept = passes || x->now.rest_end != 0 || x->ending || p->retention_due || install_merges(g) ||
@@ -145,7 +161,7 @@ static void check_bytes(struct oracle *o, struct seen_replica *r, const struct g
         r->excess_start = 0;
     } else if (r->excess_start == 0) {
         r->excess_start = start + 1;
-    } else if (r->excess_start <= start) {
+    } else if (r->excess_start <= start && really_exceeds(x->log, log.first_index, live_first, limit, is_rotten)) {
         oracle_violation(o, "retention: the extract of group %" PRIu64 " keeps two segments of deleted records", g->id);
     }
 }
