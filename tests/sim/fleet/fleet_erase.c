@@ -31,6 +31,7 @@
 #define PURGES_MAX 20
 #define WORK_NS (3 * SIM_S) /* at least, also beside a short run */
 #define LIMIT_NS (150 * SIM_S)
+#define STATUS_NS (10 * SIM_S)
 #define TEXT(text) ((char *)(uintptr_t)(text))
 
 enum topic { LEDGER, JOBS, PROFILES, CHARGES, TEMPORARY, TOPICS };
@@ -642,6 +643,9 @@ static void delete_and_await_round(struct fleet *c, struct fleet_erase *e)
     e->wanted_after = oracle_committed(c->oracle, METADATA_GROUP) + 1;
     for (uint64_t end_ns = sim_world_now(c->world) + LIMIT_NS; *searched < e->wanted_after && can_complete(c);) {
         if (sim_world_now(c->world) > end_ns) {
+            e->wanted_after = 0; /* the client does not read the status while it asks for a round */
+            e->hold[0] = '\0';
+            sim_world_run_for(c->world, STATUS_NS);
             oracle_violation(c->oracle, "erasure: no round completes after the healing: %s", e->hold);
         }
         sim_world_run_for(c->world, 100 * SIM_MS);
