@@ -1,18 +1,22 @@
 /* A shard's part in a round of erasure. It acts only when the hub polls it. */
 #include "node/shard/erase/erase.h"
 
+#include <stdatomic.h>
 #include <stdlib.h>
 #include <sys/param.h>
 
 #include "node/shard/coordinator/coordinator_replica.h"
 #include "node/shard/erase/erase_partition.h"
 #include "node/shard/partition/partition_internal.h"
+#include "node/shard/partition/pass_room.h"
 #include "proto/base/mutant.h"
 #include "raft/group/snapshot/cut.h"
+#include "raft/wal/wal.h"
 #include "raft/wal/wal_purge.h"
 
 /* Each command is followed by a snapshot on every replica, so thousands at once would delay producers. */
 #define COMMANDS_PER_POLL 128
+#define CLEANER_MS 60000 /* a cleaner that gains no room in this time will not make enough for a pass */
 
 /* Where the metadata or a coordinator had applied everything that was deleted before the round. */
 struct goal {
@@ -21,7 +25,14 @@ struct goal {
     uint64_t index;
 };
 
-/* It exists from the first poll on. */
+/* Of the passes that cannot begin until the cleaner has made room. */
+struct room_wait {
+    uint64_t asked_ms;    /* 0: none waits */
+    uint64_t least_bytes; /* the log has not been smaller during the wait ... */
+    uint64_t gained_ms;   /* ... and became so small at this time */
+};
+
+/* It exists from the first poll or wait on. */
 struct erase_shard {
     uint64_t epoch_base;
     uint64_t watched_round; /* these two: at the last wal_purge_watch() */
@@ -29,6 +40,7 @@ struct erase_shard {
     uint64_t clean_round; /* the shard was clean for this round ... */
     uint64_t clean_epoch; /* ... in this epoch, and its own work cannot change that */
     int64_t once_ms;
+    struct room_wait room_wait;
     struct goal goals[METADATA_COORDINATOR_GROUP_FIRST + METADATA_COORDINATORS_MAX]; /* by group id */
     struct group_proposal proposals[COMMANDS_PER_POLL];                              /* free: without an entry */
 };
@@ -303,6 +315,38 @@ static struct erase_shard *state_of(struct shard *shard)
         state->epoch_base = env_random(shard->env) | 1;
     }
     return state;
+}
+
+/* Steady writes keep the cleaner busy for ever, also if the dead bytes that are in the way are only padding, or are in
+ * open files. So it must make the log smaller. That is measured anew after each pass, which leaves it new work. */
+static bool cleaner_gains_room(struct shard *shard, struct room_wait *wait)
+{
+    uint64_t now_ms = env_now_ms(shard->env);
+    bool is_new = wait->asked_ms == 0 || now_ms >= wait->asked_ms + CLEANER_MS;
+    struct wal_space space;
+
+    wal_space(shard->wal, &space);
+    if (is_new || atomic_load(&shard->directory->is_rewriting) || space.used_bytes < wait->least_bytes) {
+        wait->least_bytes = space.used_bytes;
+        wait->gained_ms = now_ms;
+    }
+    wait->asked_ms = now_ms;
+    return now_ms < wait->gained_ms + CLEANER_MS || MUTANT(ERASE_AWAITS_CLEANER_FOR_EVER);
+}
+
+enum erase_reason erase_request_room(struct partition *p, int64_t end)
+{
+    struct shard *shard = p->replica.shard;
+    int rv = pass_room_request(p, end);
+    struct erase_shard *state = rv == ERR_BUSY ? state_of(shard) : shard->of_kind[REPLICA_ERASE];
+
+    if (rv == 0 && state != NULL) {
+        state->room_wait.asked_ms = 0;
+    }
+    if (rv == ERR_BUSY && (state == NULL || cleaner_gains_room(shard, &state->room_wait))) {
+        return ERASE_COPYING;
+    }
+    return rv == 0 ? ERASE_NOT_HELD : ERASE_FULL;
 }
 
 void erase_poll_run(struct shard *shard, struct shard_op *op)

@@ -164,4 +164,10 @@ void erase_list_run(struct shard *shard, struct shard_op *op);
 extern const struct replica_kind erase_kind;
 extern const struct partition_feature erase_feature; /* erases the keys that a restore has brought */
 
+struct partition;
+
+/* What keeps a pass up to the offset @end from beginning: nothing, ERASE_COPYING while the cleaner makes room, or
+ * ERASE_FULL. */
+enum erase_reason erase_request_room(struct partition *p, int64_t end);
+
 #endif

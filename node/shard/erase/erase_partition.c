@@ -99,9 +99,9 @@ static enum erase_reason copy(struct partition *p, int64_t end)
         shard_partitions(p->replica.shard)->compactor.partition != p) {
         return ERASE_COPYING; /* the last pass counts only once its head is durable, and may then be enough */
     }
-    int rv = p->plain_end == 0 ? pass_room_request(p, end) : 0;
-    if (rv != 0) {
-        return rv == ERR_BUSY ? ERASE_COPYING : ERASE_FULL;
+    enum erase_reason reason = p->plain_end == 0 ? erase_request_room(p, end) : ERASE_NOT_HELD;
+    if (reason != ERASE_NOT_HELD) {
+        return reason;
     }
     p->plain_end = MAX(p->plain_end, end);
     return await_pass(p);

@@ -392,6 +392,47 @@ static void an_erasure_that_does_not_fit_goes_on_when_there_is_room(void **state
     assert_int_equal(d.full_lines, 0);
 }
 
+/* The records of another topic die at once, so a cleaner is always at work. */
+static void write_briefly(struct uuid brief)
+{
+    struct uuid loaded = topic;
+
+    topic = brief;
+    for (unsigned i = 0; i < 4; i++) {
+        assert_int_equal(try_batch(0), 0);
+        door_run(&d, 100);
+    }
+    topic = loaded;
+}
+
+/* The copy would fit without the dead bytes, but the cleaners of both shards never free them all. */
+static void a_round_ends_without_a_topic_for_which_busy_cleaners_gain_no_room(void **state)
+{
+    struct uuid brief;
+
+    small_logs(seed);
+    d.shards = 2;
+    d.snapshots.segment_bytes = 4 * MIB;
+    start_nodes(3);
+    create_loaded_topic(6);
+    fill_to(80);
+    set_topic_config("t", "retention.bytes", "-1");
+    assert_int_equal(door_create_topic(&d, "brief", 1, 3, &brief), 0);
+    set_topic_config("brief", "retention.bytes", "100000");
+    erase_key("7");
+    int64_t end_ms = sim_world_wall_ms(d.world) + (PATIENCE_S * 1000);
+    while (metadata_fsm_erasure(metadata())->disks.id == 0) {
+        assert_true(sim_world_wall_ms(d.world) < end_ms);
+        write_briefly(brief);
+    }
+    assert_true(metadata_fsm_erasure(metadata())->disks.partial);
+    assert_true(has_finding("erasure_blocked", "no room", ""));
+
+    set_topic_config("t", "retention.bytes", "500000");
+    IDLE_UNTIL(metadata_fsm_erasure(metadata())->results[0]->disks_ms != 0)
+    assert_int_equal(d.full_lines, 0);
+}
+
 static void keys_without_room_are_reported_while_a_dead_node_holds_up_the_round(void **state)
 {
     Cairn__Native__EraseRequest now = CAIRN__NATIVE__ERASE_REQUEST__INIT;
@@ -486,6 +527,7 @@ int main(int argc, char **argv)
         SCENE(the_passes_of_an_erasure_wait_for_each_other_and_for_the_cleaner),
         SCENE(the_shards_take_turns_to_erase),
         SCENE(an_erasure_that_does_not_fit_goes_on_when_there_is_room),
+        SCENE(a_round_ends_without_a_topic_for_which_busy_cleaners_gain_no_room),
         SCENE(keys_without_room_are_reported_while_a_dead_node_holds_up_the_round),
         SCENE(filled_survivors_recover_after_the_node_has_returned),
         SCENE(filled_survivors_recover_with_a_new_node),
