@@ -178,7 +178,8 @@ def stalled_moves(env):
         check(all(f["code"] != "log_full" for f in findings), "the move has filled its target")
         cluster.nodes[3].kill()
         wait_state(operator, "big/0", "target_dead")
-        operator.run("rebalance status", 0, "cairn rebalance cancel --stalled")
+        wait_until("the advice knows that the node has stopped",
+                   lambda: "cairn rebalance cancel --stalled" in operator.run("rebalance status"), LIMIT_S, 0.2)
         for code in ("node_down", "at_risk", "metadata_at_risk"):
             wait_finding(operator, code)
         wait_until("the partition that lacks a replica is listed",
