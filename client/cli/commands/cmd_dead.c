@@ -186,7 +186,12 @@ static int go_through(struct cli *cli, struct search *s)
         cli_answered(cli);
         s->request.max_letters = s->args.limit - s->count < UINT32_MAX ? (uint32_t)(s->args.limit - s->count) : 0;
         if (admin_ask(cli->client, &s->request, cli_left_ms(cli), "dead letters", &m, &error) != 0) {
-            return cli_fail(&error);
+            rv = cli_fail(&error);
+            if (error.code == CAIRN_ERR_UNKNOWN_OUTCOME) {
+                (void)fprintf(stderr, "cairn: the request may have taken effect. To find out: cairn dead list %s\n",
+                              escaped(s->request.group));
+            }
+            return rv;
         }
         if (s->args.schema && !m->schema && (s->request.key.len > 0 || s->request.action == LIST || s->args.dry_run)) {
             fprintf(stderr, "cairn: --schema needs release 0.3.0 on the node that answers. Until it is upgraded, "
