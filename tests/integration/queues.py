@@ -548,7 +548,7 @@ def reset_covers_all_partitions(s):
     s.cairn("topic alter @ --partitions 2")
     s.cairn("produce @ --partition 1", stdin="a\nb")
     equal(planned("--shift-by -1", says="leaves out 1 partition without an offset"), {0: 0})
-    equal(planned("--to-latest --no-dry-run"), {0: 0, 1: 2})
+    equal(planned("--to-latest --no-dry-run", says="includes 1 partition without an offset"), {0: 0, 1: 2})
 
 
 def reset_with_few_rights(s):

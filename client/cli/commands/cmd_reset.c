@@ -75,6 +75,7 @@ struct reset {
     const char *group;
     bool share; /* a share group has start offsets in place of committed ones */
     bool is_new;
+    bool has_had_members; /* otherwise its consumers assign partitions themselves, if there are any yet */
     bool rewinds_retries; /* the preview finds the new offsets of GROUP.retry */
     enum reset_kind kind;
     int64_t number; /* an offset, a number of records, or a time in ms */
@@ -193,22 +194,26 @@ static int whole_topic_add(struct reset *r, const char *topic)
     return topic_add(r, topic);
 }
 
-/* A partition without an offset has no position that could be shifted. */
-static void leave_out_uncommitted(struct reset *r)
+/* A partition without an offset has no position that could be shifted, and its group may not read it at all. */
+static void check_uncommitted(struct reset *r)
 {
     const struct plan_item *example = NULL;
     size_t count = 0;
 
     for (struct plan_item *item = r->items; item < r->items + r->count; item++) {
         if (item->is_chosen && item->before < 0) {
-            item->is_chosen = false;
+            item->is_chosen = r->kind != SHIFT_BY;
             example = item;
             count++;
         }
     }
-    if (example != NULL) {
+    if (example != NULL && r->kind == SHIFT_BY) {
         cli_warnf("--shift-by leaves out %zu partition%s without an offset, such as %s:%d", count,
                   count == 1 ? "" : "s", example->topic, example->partition);
+    } else if (example != NULL && !r->has_had_members) {
+        cli_warnf("--all-topics includes %zu partition%s without an offset, such as %s:%d. If the group reads only some "
+                  "partitions, name them with --topic, or it will have lag in the others",
+                  count, count == 1 ? "" : "s", example->topic, example->partition);
     }
 }
 
@@ -317,6 +322,7 @@ static int items_collect(struct reset *r)
     if (cairn_admin_describe_group(r->cli->client, r->group, cli_left_ms(r->cli), &d, &r->error) == 0) {
         r->share = strcmp(d->protocol_type, "share") == 0;
         r->is_new = strcmp(d->state, "Dead") == 0;
+        r->has_had_members = d->protocol_type[0] != '\0';
         cairn_group_description_free(d);
     } else if (r->error.code == CAIRN_ERR_TIMEOUT) {
         return cli_fail(&r->error);
@@ -333,8 +339,8 @@ static int items_collect(struct reset *r)
     if (rv == EXIT_OK && r->args.all_topics && r->count > 0) {
         rv = retry_topic_add(r);
     }
-    if (rv == EXIT_OK && r->args.all_topics && r->kind == SHIFT_BY && !r->share) {
-        leave_out_uncommitted(r);
+    if (rv == EXIT_OK && r->args.all_topics && !r->share) {
+        check_uncommitted(r);
     }
     json_decref(r->index);
     return rv;
