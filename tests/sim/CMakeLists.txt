@@ -113,6 +113,7 @@ else()
     sim_test(destroyed_disk_is_replaced "" --from 1321459978 --seeds 1 "--extra=--features old,once,schedule")
     sim_test(narrow_link_carries_the_load "" --from 903304785 --seeds 1 "--extra=--features old,partial,moves,queues")
     sim_test(retry_with_fast_clock "" --from 1045703484 --seeds 1 "--extra=--features partial,backup,queues,readers")
+    sim_test(streams_with_fast_clock "" --seeds 2 "--extra=--features streams --partial fast_clock")
     sim_counted(mix_pairs --pairs)
     set_tests_properties(sim_mix_pairs PROPERTIES TIMEOUT 1800 COST 2000)
     add_test(NAME sim_known_failures

@@ -415,6 +415,9 @@ void group_remove_pending(struct coordinator *c, struct pending_member *p)
 void group_touch(struct coordinator *c, struct live_member *m)
 {
     uint64_t end_ms = c->now_ms + (uint64_t)m->info.session_timeout_ms;
+    if (m->group->streams.topology != NULL && MUTANT(STREAMS_SESSION_ENDS_EARLY)) {
+        end_ms -= (uint64_t)m->info.session_timeout_ms / 2;
+    }
     m->inherited = false;
     group_age_offers(c, m);
     deadline_set(&c->deadlines, &m->session, m->due_ms != 0 && m->due_ms < end_ms ? m->due_ms : end_ms);

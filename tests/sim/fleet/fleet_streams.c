@@ -30,6 +30,16 @@ static void strike_once(struct fleet *c)
     fleet_start_nodes(c);
 }
 
+static uint64_t clock_gain_ns(struct fleet *c)
+{
+    uint64_t *group = &c->workload.stream_threads->coordinator_group;
+
+    for (const struct fleet_node *n = c->nodes; n < c->nodes + c->n && *group == 0; n++) {
+        *group = n->node == NULL ? 0 : service_internal_group(node_service(n->node), STREAM_GROUP);
+    }
+    return *group == 0 ? 0 : oracle_gain_while_leading_ns(c->oracle, *group);
+}
+
 static void configure(struct fleet *c)
 {
     struct stream_threads *threads = calloc(1, sizeof *threads);
@@ -38,6 +48,8 @@ static void configure(struct fleet *c)
     threads->partitions = (unsigned)fleet_draw(c, 2, 7);
     threads->standbys = (unsigned)fleet_draw(c, 1, 2);
     threads->static_members = fleet_choice(c, "static threads", 4) == 0;
+    threads->fleet = c;
+    threads->clock_gain_ns = clock_gain_ns;
     c->workload.stream_threads = threads;
     fleet_set_shards(c, fleet_choice(c, "shards", 3) == 0 ? 2 : 1);
 }

@@ -361,6 +361,8 @@ void oracle_older_programs(struct oracle *o, uint32_t version); /* 0: none runs 
 uint64_t oracle_committed(struct oracle *o, uint64_t group); /* the highest index, on any node */
 /* The most that a fast clock has gained so far, of the nodes that have led @group. */
 uint64_t oracle_leaders_clock_gain_ns(struct oracle *o, uint64_t group);
+/* The sum of what fast clocks have gained while their nodes led @group. */
+uint64_t oracle_gain_while_leading_ns(struct oracle *o, uint64_t group);
 /* The most by which a leader of @group has a later time than one before it, of those that have led since @since_ns. */
 uint64_t oracle_leaders_clock_step_ns(struct oracle *o, uint64_t group, uint64_t since_ns);
 

@@ -87,6 +87,12 @@ struct seen_group {
     uint64_t capacity;
     struct leadership *leaders;
     size_t n_leaders;
+    struct {
+        uint64_t term; /* 0: none has served */
+        unsigned node;
+        uint64_t own_gain_ns;     /* of its clock, when it began to serve */
+        uint64_t earlier_gain_ns; /* oracle_gain_while_leading_ns() at that time */
+    } latest_leader;
     struct seen_state *states;
     int64_t high_watermark; /* committed and applied somewhere */
     bool imported;          /* by a restore, so the entries before its first snapshot are unknown */

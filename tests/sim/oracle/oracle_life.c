@@ -189,6 +189,17 @@ uint64_t oracle_leaders_clock_gain_ns(struct oracle *o, uint64_t group)
     return most_ns;
 }
 
+uint64_t oracle_gain_while_leading_ns(struct oracle *o, uint64_t group)
+{
+    const struct seen_group *g = oracle_group(o, group);
+
+    if (g->latest_leader.term == 0) {
+        return 0;
+    }
+    return g->latest_leader.earlier_gain_ns + sim_node_clock_gain_ns(o->machines[g->latest_leader.node]) -
+           g->latest_leader.own_gain_ns;
+}
+
 /* A node whose clock is off by more uses the time of the others. */
 static int64_t tolerated_offset_ms(const struct oracle *o, const struct leadership *leader)
 {

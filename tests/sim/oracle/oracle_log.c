@@ -314,12 +314,23 @@ static void note_leader(struct oracle *o, struct seen_replica *r, uint64_t repli
     }
 }
 
-static void note_ready(struct seen_group *g, uint64_t term, uint64_t now_ns)
+static void note_latest_leader(struct oracle *o, struct seen_group *g, const struct leadership *leader)
+{
+    if (leader->term > g->latest_leader.term) {
+        g->latest_leader.earlier_gain_ns = oracle_gain_while_leading_ns(o, g->id);
+        g->latest_leader.own_gain_ns = sim_node_clock_gain_ns(o->machines[leader->node]);
+        g->latest_leader.node = leader->node;
+        g->latest_leader.term = leader->term;
+    }
+}
+
+static void note_ready(struct oracle *o, struct seen_group *g, uint64_t term)
 {
     for (size_t i = g->n_leaders; i-- > 0;) {
         if (g->leaders[i].term == term) {
-            g->leaders[i].ready_ns = g->leaders[i].ready ? g->leaders[i].ready_ns : now_ns;
+            g->leaders[i].ready_ns = g->leaders[i].ready ? g->leaders[i].ready_ns : sim_world_now(o->world);
             g->leaders[i].ready = true;
+            note_latest_leader(o, g, &g->leaders[i]);
             return;
         }
     }
@@ -557,7 +568,7 @@ static void look(void *data, struct group *g)
         note_leader(o, r, g->replica, core_term(g->core));
     }
     if (g->ready) {
-        note_ready(r->group, g->lead_term, sim_world_now(o->world));
+        note_ready(o, r->group, g->lead_term);
     }
     r->leads = core_role(g->core) == CORE_LEADER;
     r->term = core_term(g->core);

@@ -1,5 +1,5 @@
-/* Threads close tasks slowly, lose responses, crash, leave and return. The rules, checked whenever one opens tasks:
- * no active task has two owners, and no process has a task twice, in whatever roles. */
+/* Threads close tasks slowly, lose responses, crash, leave and return. The rules, checked whenever one opens tasks or
+ * renews its session: no active task has two owners, and no process has a task twice, in whatever roles. */
 #include "tests/sim/workload/stream_threads.h"
 
 #include <stdio.h>
@@ -29,12 +29,24 @@ static uint64_t now_ns(const struct stream_thread *s)
 
 /* ---- tasks ------------------------------------------------------------------------------------------------------- */
 
+/* The coordinator measures a session on its own clock (FAULTS.md). If that is fast, it removes a thread that cannot
+ * know it yet, and gives its tasks to others. */
+static bool may_have_expired(const struct stream_thread *s)
+{
+    uint64_t gain_ns = s->all->clock_gain_ns(s->all->fleet) - s->session_gain_ns;
+
+    return now_ns(s) + gain_ns >= s->session_end_ns;
+}
+
 static void check_owners(const struct stream_thread *s)
 {
+    if (may_have_expired(s)) {
+        return;
+    }
     for (const struct stream_thread *other = s->all->threads; other < s->all->threads + STREAM_THREADS; other++) {
         bool same_process = other->index / STREAM_THREADS_PER_PROCESS == s->index / STREAM_THREADS_PER_PROCESS;
         uint32_t both = (other->open.active | other->open.standby) & (s->open.active | s->open.standby);
-        if (other == s || now_ns(s) >= other->session_end_ns) {
+        if (other == s || may_have_expired(other)) {
             continue;
         }
         if ((other->open.active & s->open.active) != 0 || (same_process && both != 0)) {
@@ -122,6 +134,7 @@ static void accept_response(struct stream_thread *s, const struct kafka_streams_
 {
     s->epoch = r->member_epoch;
     s->session_end_ns = s->sent_ns + SESSION_MS * SIM_MS;
+    s->session_gain_ns = s->sent_gain_ns;
     s->next_ns = now_ns(s) + (uint64_t)r->heartbeat_interval_ms * SIM_MS;
     s->endpoint_epoch = r->endpoint_information_epoch;
     if (r->active_tasks_count >= 0) {
@@ -137,6 +150,7 @@ static void accept_response(struct stream_thread *s, const struct kafka_streams_
         }
     }
     reconcile(s);
+    check_owners(s);
 }
 
 /* Some responses are lost. No request comes late: the protocol cannot tell two lists of tasks of one epoch apart. */
@@ -208,6 +222,7 @@ static void send_heartbeat(struct stream_thread *s)
     }
     s->must_report = false;
     s->sent_ns = now_ns(s);
+    s->sent_gain_ns = s->all->clock_gain_ns(s->all->fleet);
     channel_ask(&s->teller.channels[FOR_OFFSETS], s->teller.group_node, KAFKA_API_STREAMS_GROUP_HEARTBEAT,
                 (int16_t)(s->index % 2), &m, heartbeat_done);
 }

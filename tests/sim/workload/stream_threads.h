@@ -10,6 +10,8 @@
 #define STREAM_THREADS_PER_PROCESS 2
 #define STREAM_PARTITIONS_MAX 16
 
+struct fleet;
+
 /* Tasks are bits: those of subtopology 0 are the low STREAM_PARTITIONS_MAX. */
 struct stream_tasks {
     uint32_t active;
@@ -29,9 +31,11 @@ struct stream_thread {
     int32_t endpoint_epoch;
     uint32_t located; /* the active tasks that the last list of endpoints had */
     uint64_t sent_ns;
-    uint64_t next_ns;        /* of its next heartbeat */
-    uint64_t session_end_ns; /* the earliest time at which the coordinator may remove it */
-    uint64_t close_ns;       /* when it has closed its revoked tasks; 0: it has none */
+    uint64_t sent_gain_ns;    /* clock_gain_ns() at that time */
+    uint64_t next_ns;         /* of its next heartbeat */
+    uint64_t session_end_ns;  /* the earliest time at which a coordinator with a correct clock may remove it */
+    uint64_t session_gain_ns; /* clock_gain_ns() when it sent the heartbeat that began this session */
+    uint64_t close_ns;        /* when it has closed its revoked tasks; 0: it has none */
 };
 
 struct stream_threads {
@@ -40,6 +44,9 @@ struct stream_threads {
     unsigned standbys;
     bool static_members;
     bool configured;
+    struct fleet *fleet;
+    uint64_t coordinator_group;                     /* in Raft; 0: not known yet */
+    uint64_t (*clock_gain_ns)(struct fleet *fleet); /* what fast clocks have gained while they measured the sessions */
 };
 
 extern const struct client_kind client_stream_threads; /* fresh: all tasks are open, as often as they should be */
