@@ -10,6 +10,9 @@
 #include "raft/transport/quality.h"
 
 #define DISK_SLOW_FACTOR 4
+#define STALLS_REPEATED 3            /* so many stalls of a disk are reported, ... */
+#define STALLS_APART_MS 60000        /* ... if each ends within this time after the one before, ... */
+#define STALLS_SHOWN_MS 25000        /* ... until this long after the last one */
 #define ROUNDS_FLUSHES_UP_VERSION 11 /* programs that know this cluster version report 0 ms only without flushes */
 
 /* A link has two ends. The fault is taken to be at the end that has it with most of its peers, which needs two peers. A
@@ -75,6 +78,31 @@ static uint32_t judge_flushes(const struct cluster *c, uint32_t flush_ms)
     bool is_slow = measured > 0 ? 2 * faster > measured : may_be_faster;
 
     return is_slow ? NODE_DISK_SLOW : 0;
+}
+
+/* Whether a stall has just ended that most peers did not have. Only by then have they reported a shared one. */
+static bool count_stall(struct cluster *c, bool has_still_log)
+{
+    struct condition *k = &c->condition;
+    bool has_ended = k->had_still_log && !has_still_log;
+
+    k->had_still_log = has_still_log;
+    k->calm_ticks++;
+    if (k->calm_ticks >= CLUSTER_TICKS(STALLS_APART_MS)) {
+        k->stalls = 0;
+    }
+    if (!has_ended || judge_flushes(c, LOG_STILL_MS) == 0 || MUTANT(DISK_STALL_IS_NO_FAULT)) {
+        return false;
+    }
+    k->stalls++;
+    k->calm_ticks = 0;
+    log_event(c->env->logger, LOG_ERROR, "node_degraded", "node=%u why=log_stood_still", c->node);
+    return true;
+}
+
+static uint32_t judge_stalls(const struct condition *k)
+{
+    return k->stalls >= STALLS_REPEATED && k->calm_ticks < CLUSTER_TICKS(STALLS_SHOWN_MS) ? NODE_DISK_STALLS : 0;
 }
 
 /* Until the metadata is confirmed, the ports' modes are only a guess. */
@@ -188,6 +216,9 @@ void condition_tick(struct cluster *c)
         has_still_log |= shard.is_still;
         report.flush_ms = MAX(report.flush_ms, shard.flush_high_ms);
     }
+    bool has_stalled = count_stall(c, has_still_log);
+
+    bits |= judge_stalls(k);
     bits |= judge_stuck_links(c);
     bits |= judge_certificate(c);
     bits |= k->listener_unreachable ? NODE_LISTENER_UNREACHABLE : 0;
@@ -196,7 +227,7 @@ void condition_tick(struct cluster *c)
     uint32_t outdated = outdated_tick(c);
     uint32_t faults = bits | judge_outdated(k, outdated);
 
-    k->bits = faults | outdated | count_recovery(k, faults != 0) | (k->stopping ? NODE_STOPPING : 0);
+    k->bits = faults | outdated | count_recovery(k, faults != 0 || has_stalled) | (k->stopping ? NODE_STOPPING : 0);
     k->bits |= lacks_certificate_in(c, CERTIFICATE_ENDING_MS) ? NODE_CERTIFICATE_ENDING : 0;
 
     /* The shards wait longer before they resign than the last probe of a narrow link takes, so both can overlap. */

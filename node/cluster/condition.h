@@ -19,6 +19,7 @@ enum node_condition {
     NODE_DISK_SLOW = 64,             /* a shard's flushes take DISK_SLOW_MS, and much longer than those of most peers */
     NODE_RECOVERING = 128,           /* it has or lately had a fault of its own, so it gets no leadership back */
     NODE_FLAPPING = 1 << 14,         /* most peers lose it for a moment, again and again */
+    NODE_DISK_STALLS = 1 << 15,      /* its logs stand still again and again, while those of most peers do not */
     NODE_STOPPING = 256,             /* not a fault: it received SIGTERM */
     NODE_LISTENER_UNREACHABLE = 512, /* clients use one of its listeners on other nodes, and cannot use it here */
     NODE_CERTIFICATE_INVALID = 1024, /* a listener requires TLS, and the certificate has expired or is missing */

@@ -74,6 +74,9 @@ struct condition {
     uint32_t left_ticks;     /* ... and what is left of that */
     uint32_t relapse_ticks;  /* a fault before these have passed doubles the wait */
     uint32_t outdated_ticks; /* for how long it has been behind or fenced */
+    bool had_still_log;      /* at the last tick */
+    uint32_t stalls;         /* of its own disks, each soon after the one before, ... */
+    uint32_t calm_ticks;     /* ... and the time since the last one ended */
     struct outdated outdated;
     struct narrow narrow;
 };

@@ -106,6 +106,14 @@ static bool is_fitter(const struct control *c, uint32_t node, uint64_t group)
            fitness(c, node, group) > fitness(c, c->node, group);
 }
 
+/* This also shows a stall that @node does not count as a fault of its own, or has not counted yet. */
+static bool log_stood_still(const struct control *c, uint32_t node)
+{
+    const struct transport_report *report = transport_peer_report(cluster_transport(c->cluster), node);
+
+    return report != NULL && report->flush_ms == UINT32_MAX && !MUTANT(STALLED_NODE_LEADS_AT_ONCE);
+}
+
 /* Each hand-over is an election, so an overloaded node begins only a few. True: there may be more. */
 static bool give_back(struct control *c)
 {
@@ -118,7 +126,7 @@ static bool give_back(struct control *c)
         const struct metadata_partition *p =
             group == METADATA_GROUP ? NULL : metadata_fsm_stored_partition(c->metadata, group);
         if (p != NULL && p->preferred_node != c->node && !p->moves &&
-            fitness(c, p->preferred_node, group) == FIT &&
+            fitness(c, p->preferred_node, group) == FIT && !log_stood_still(c, p->preferred_node) &&
             cluster_node_up_for(c->cluster, p->preferred_node, CONTROL_BALANCE_UP_MS)) {
             transfer(c, p, p->preferred_node, TRANSFER_IF_CONVENIENT);
             n++;

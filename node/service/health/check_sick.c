@@ -188,7 +188,9 @@ static void advise_slow_disk(const struct check *c, bool are_most_faster, char f
 static void check_disks(struct check *c)
 {
     uint32_t self = service_self(c->service);
-    bool has_slow_disk = (cluster_node_condition(service_cluster(c->service), self) & NODE_DISK_SLOW) != 0;
+    uint32_t condition = cluster_node_condition(service_cluster(c->service), self);
+    bool has_slow_disk = (condition & NODE_DISK_SLOW) != 0;
+    char fix[ERRMSG_SIZE];
 
     for (uint32_t i = 0; i < c->survey->n_shards; i++) {
         struct shard_condition shard = shards_condition(cluster_shards(service_cluster(c->service)), i);
@@ -197,11 +199,14 @@ static void check_disks(struct check *c)
             check_add(c, CHECK_ERROR, "disk_hangs", FIX_HANGS,
                       "The disk of node %u hangs: a write or read in %s does not end", self, dir);
         } else if ((has_slow_disk || has_faster_peer(c, shard.flush_low_ms)) && shard.flush_low_ms >= DISK_SLOW_MS) {
-            char fix[ERRMSG_SIZE];
             advise_slow_disk(c, has_slow_disk, fix);
             check_add(c, CHECK_WARNING, "disk_slow", fix,
                       "The disk of node %u is slow: writes in %s take over %d ms, much longer than on %s", self, dir,
                       DISK_SLOW_MS, has_slow_disk ? "the other nodes" : "the fastest node");
+        } else if ((condition & NODE_DISK_STALLS) != 0 && shard.flush_high_ms == UINT32_MAX) {
+            advise_slow_disk(c, true, fix);
+            check_add(c, CHECK_WARNING, "disk_slow", fix,
+                      "The disk of node %u stalls repeatedly: writes or reads in %s wait for seconds", self, dir);
         }
     }
 }
