@@ -438,6 +438,10 @@ void group_host_receive(struct group_host *host, uint32_t node, uint64_t group, 
     if (m.type == CORE_TIMEOUT_NOW && nodes_may_be_late(host, node)) {
         return; /* the leader has given up this hand-over and written on. An election would only depose it */
     }
+    if (m.type == CORE_TIMEOUT_NOW && wal_flush_ms(host->wal) >= CORE_ELECTION_TIMEOUT_MS &&
+        !MUTANT(STALLED_REPLICA_TAKES_OVER)) {
+        return; /* the same would be true by the time that this stalled disk has stored the vote */
+    }
     /* A leader sleeps on only if a follower repeats what it said before. Followers wake when something in the core
      * changes. */
     if (core_role(g->core) == CORE_LEADER && (m.type != CORE_APPEND_RESULT || m.append_result.rejected != 0)) {

@@ -164,6 +164,27 @@ static void two_nodes_that_stall_in_turn_get_no_leaderships_back(void **state)
     }
 }
 
+static void hand_over_to_victim(struct env *env, void *data)
+{
+    shards_hand_over(cluster_shards(cluster_of(1)), VICTIM);
+}
+
+/* The stall is too short for the other nodes to learn of it. An idle replica has the whole log all the time. */
+static void a_replica_whose_disk_stalls_does_not_take_over(void **state)
+{
+    const struct metadata_partition *p = partition_of("idle", 1);
+    uint64_t term = term_of(p);
+
+    stall(VICTIM, 1900);
+    run_with_load(1000);
+    assert_true(sim_node_call(d.nodes[0].machine, hand_over_to_victim, NULL));
+    for (unsigned step = 0; step < 30; step++) {
+        run_with_load(STEP_MS);
+        assert_int_equal(cluster_leader_of(cluster_of(VICTIM), p->group, NULL), 1);
+    }
+    assert_int_equal(term_of(p), term);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, open_cluster, teardown)
 
 int main(void)
@@ -174,6 +195,7 @@ int main(void)
         TEST(a_single_stall_is_a_note_and_a_relapse_doubles_the_wait),
         TEST(stalls_of_all_disks_accuse_no_node),
         TEST(two_nodes_that_stall_in_turn_get_no_leaderships_back),
+        TEST(a_replica_whose_disk_stalls_does_not_take_over),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
