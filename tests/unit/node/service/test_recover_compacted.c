@@ -247,7 +247,7 @@ static void write_large_values(uint32_t begin, uint32_t end)
         }
         assert_int_equal(record_builder_finish(&b, &RECORD_BATCH_PLAIN, NULL, &batch, &size), 0);
         int error = ERR_NO_SPACE;
-        for (unsigned tries = 0; error == ERR_NO_SPACE && tries < 100; tries++) {
+        for (unsigned tries = 0; (error == ERR_NO_SPACE || error == ERR_NOT_LEADER) && tries < 100; tries++) {
             door_run(&d, tries == 0 ? 20 : 500);
             struct door_conn *c = door_connect(&d, door_leader(&d, &topic, 0));
             error = door_wait_produce(c, door_send_produce(c, &topic, 0, batch, size, LIMIT_MS / 2), LIMIT_MS, NULL);
