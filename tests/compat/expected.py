@@ -26,11 +26,11 @@ def lines(differs, texts):
     """Wraps the manual's comparison of outputs. Where a page's line is one of the texts, commands may print others."""
 
     def comparison(printed, shown, example):
-        line = differs(printed, shown, example)
-        numbers = [number for number, text in texts.items() if line is not None and text == line.strip()]
-        if not numbers:
-            return line
-        note(numbers[0])
-        return comparison(printed, "\n".join("..." if old == line else old for old in shown.splitlines()), example)
+        for number, text in texts.items():
+            relaxed = ["..." if line.strip() == text else line for line in shown.splitlines()]
+            if relaxed != shown.splitlines() and differs(printed, shown, example) is not None:
+                note(number)
+                shown = "\n".join(relaxed)
+        return differs(printed, shown, example)
 
     return comparison

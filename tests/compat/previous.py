@@ -20,6 +20,7 @@ from release import HERE, ROOT, Build, Release
 LABELS = "^(integration|docs)$"
 LOAD_TEST_S = 1200  # Tests with such a time limit, or that need the whole machine, measure capacity.
 MANUAL, WHOLE = "manual", "-"
+FIRST = "first: "  # The rest of such a text is code that runs before the statement.
 EXPECTED = f"__import__('runpy').run_path({str(HERE / 'expected.py')!r})"
 # How tests and pages name a version, where they do so, and where it is defined.
 VERSIONS = (
@@ -69,11 +70,14 @@ def renumber(source: Path) -> None:
 
 
 def hide_new_commands(source: Path, release: Release) -> None:
-    """This test tries each command that the program lists, but can prepare only those of its release."""
+    """These tests try each command that the program or the API lists, but know only those of their release."""
     lines = recorded_lines.read()[release.commit]["programs"]
     names = sorted(line.removeprefix("command ") for line in lines if line.startswith("command "))
     path, loop = source / "tests/integration/command.py", 'for c in table["commands"] if '
     path.write_text(path.read_text().replace(loop, f'{loop}c["name"] in {names} and '))
+    path, loop = source / "tests/console/api.py", 'for command in re.findall("cairn (.*)"'
+    known = "|".join(names)
+    path.write_text(path.read_text().replace(loop, f'for command in re.findall("cairn ((?:{known}) .*)"'))
 
 
 def exempt(source: Path, entries: list[Entry]) -> None:
@@ -90,7 +94,13 @@ def exempt(source: Path, entries: list[Entry]) -> None:
         name, number = place.split(":")
         lines = (source / name).read_text().split("\n")
         indent, statement = re.fullmatch(r"(\s*)(.*)", lines[int(number) - 1]).groups()
-        lines[int(number) - 1] = f"{indent}with {EXPECTED}['failure']({texts}): {statement}"
+        errors = {}
+        for key, text in texts.items():
+            if text.startswith(FIRST):
+                statement = f"{EXPECTED}['note']({key}); {text.removeprefix(FIRST)}; {statement}"
+            else:
+                errors[key] = text
+        lines[int(number) - 1] = f"{indent}with {EXPECTED}['failure']({errors}): {statement}"
         (source / name).write_text("\n".join(lines))
 
 

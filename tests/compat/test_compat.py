@@ -132,10 +132,28 @@ class Exceptions(unittest.TestCase):
             self.assertEqual(done.returncode, status, words)
         self.assertTrue((self.folder / "0").exists())
 
+    def test_code_runs_before_a_statement_that_must_still_pass(self):
+        script = self.folder / "old.py"
+        script.write_text("import sys\nword = sys.argv[1]\nint(\n    word)\n")
+        previous.exempt(self.folder, self.entries("old old.py:3 first: word = word.removeprefix('new')"))
+        for word, status in {"new1": 0, "other1": 1}.items():
+            done = subprocess.run([sys.executable, script, word], capture_output=True, check=False)
+            self.assertEqual(done.returncode, status, word)
+        self.assertTrue((self.folder / "0").exists())
+
     def test_only_the_listed_line_of_the_manual_is_exempt(self):
         differs = expected.lines(runpy.run_path(TESTS / "docs/run_site.py")["differs"], {0: "listed"})
         self.assertIsNone(differs("first\nnew\nlast", "first\nlisted\nlast", False))
         self.assertEqual(differs("first\nnew\nother", "first\nlisted\nlast", False), "last")
+
+    def test_lines_may_follow_the_listed_line_of_the_manual(self):
+        differs = expected.lines(runpy.run_path(TESTS / "docs/run_site.py")["differs"], {0: "listed"})
+        self.assertIsNone(differs("listed", "listed", False))
+        self.assertEqual(differs("other\nnew", "other", False), "(the end)")
+        self.assertFalse((self.folder / "0").exists())
+        self.assertIsNone(differs("listed\nnew", "listed", False))
+        self.assertIsNone(differs("listed\nnew\nlast", "listed\nlast", False))
+        self.assertTrue((self.folder / "0").exists())
 
     def test_a_needless_entry_is_reported(self):
         entries = self.entries("a x:1 used", "a x:2 unused", "a|b x:3 undecided", "c x:4 no such test", "b -", "d -")
