@@ -43,6 +43,7 @@ KAFKAS = {"registry_url",  # of the pytest fixture
           "buffer.memory", "client.software.name",
           "group.instance.id", "group.protocol", "group.remote.assignor", "isolation.level", "processing.guarantee",
           "request.timeout.ms", "schema.registry.url", "socket.timeout.ms", "topic.metadata.refresh.interval.ms",
+          "topic.metadata.propagation.max.ms",
           "transaction.version", "transactional.id", "auto.offset.reset", "client.id", "fetch.min.bytes",
           "linger.ms", "max.request.size", "max.partition.fetch.bytes", "max.poll.records", "use.latest.version", "reconnect.backoff.max.ms", "transaction.timeout.ms",  # settings of Kafka's clients
           "log.dir", "metadata.log.dir", "num.network.threads", "num.io.threads", "max.incremental.fetch.session.cache.slots",
