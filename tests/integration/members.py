@@ -5,7 +5,7 @@ import shutil
 import signal
 import subprocess
 
-from cluster import Checker, Cluster, check, say, tell, wait_until
+from cluster import Checker, Cluster, TestFailure, check, say, tell, wait_until
 from operating import Operator
 
 PARTITIONS = 6
@@ -103,7 +103,8 @@ def grow_and_shrink(env):
         o.wait_still(3)
         check(all(sorted(p["replicas"]) == [3, 4, 5] for p in o.partitions()), "replicas are on 3, 4 and 5")
         o.even_out()
-        check(committed(o.json("group lag g")) == committed(offsets), "the coordinators have moved with their offsets")
+        lag = wait_until("the lag is known", lambda: o.json("group lag g"), 120, 0.2, (TestFailure,))  # leaders still move
+        check(committed(lag) == committed(offsets), "the coordinators have moved with their offsets")
         o.wait("leaders are even", lambda: sorted(n["leaders"] for n in o.nodes().values()) == [7, 7, 8])
         o.finish()
         o.run("topic alter t --partitions 2", 1, "has 6 partitions")
