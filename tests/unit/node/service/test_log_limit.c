@@ -1,4 +1,5 @@
 /* What may take a log close to log.max.bytes, or beyond it. */
+#include "raft/group/internal.h"
 #include "tests/unit/node/fixture/leader_change.h"
 #include "tests/unit/node/fixture/steady_load.h"
 
@@ -29,6 +30,25 @@ static void a_large_message_leaves_a_follower_the_room_for_an_extract(void **sta
     assert_true(wal_takes_at_once(wal, free_bytes / 2));
     assert_true(wal_disk_has_room(wal, free_bytes + d.log_reserve_bytes));
     assert_false(wal_takes_at_once(wal, free_bytes + d.log_reserve_bytes));
+}
+
+static void a_follower_takes_only_the_part_of_a_message_that_fits(void **state)
+{
+    enum { ENTRIES = 16 };
+    struct entry entries[ENTRIES];
+    struct entry *message[ENTRIES];
+
+    fill_to(70);
+    unsigned follower = (door_leader(&d, &topic, 0) % d.n) + 1;
+    uint64_t group = metadata_fsm_topic(metadata(), &topic)->partitions[0].group;
+    struct group *g = partition_find(shard_of_node(follower, 0), group)->replica.group;
+    uint64_t last = core_last(group_core(g));
+
+    for (unsigned i = 0; i < ENTRIES; i++) {
+        entries[i] = (struct entry){.index = last + 1 + i, .kind = ENTRY_BATCH, .length = LOG_BYTES / ENTRIES};
+        message[i] = &entries[i];
+    }
+    assert_in_range(space_takes(g, last, message, ENTRIES), 1, ENTRIES / 2);
 }
 
 static void only_a_log_that_starts_above_its_limit_may_exceed_it(void **state)
@@ -66,6 +86,8 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(a_large_message_leaves_a_follower_the_room_for_an_extract, setup_small,
+                                        teardown_backup),
+        cmocka_unit_test_setup_teardown(a_follower_takes_only_the_part_of_a_message_that_fits, setup_small,
                                         teardown_backup),
         cmocka_unit_test_setup_teardown(only_a_log_that_starts_above_its_limit_may_exceed_it, setup_small,
                                         teardown_backup),
