@@ -75,6 +75,11 @@ static void writes_go_on_while_the_node_stays_away(void **state)
     assert_int_equal(d.full_lines, 0);
 }
 
+static bool exceeds_limit(void *unused)
+{
+    return d.nodes[LOST - 1].node != NULL && wal_accepts(shard_wal(shard_of_node(LOST, 0))) != 0;
+}
+
 /* The replicas that it has lost are dead bytes among the others, and its cleaner reads slowly. */
 static void copies_to_a_node_that_has_returned_wait_for_its_cleaner(void **state)
 {
@@ -83,7 +88,10 @@ static void copies_to_a_node_that_has_returned_wait_for_its_cleaner(void **state
     WRITE_UNTIL(healing_lacks_room() && !any_moves())
     door_start(&d, LOST);
     sim_node_disk_knobs(d.nodes[LOST - 1].machine)->call_ns = 40 * SIM_MS;
-    IDLE_UNTIL(fullest_percent() <= 82 && is_fully_replicated())
+    for (unsigned waited_s = 0; fullest_percent() > 82 || !is_fully_replicated(); waited_s++) {
+        assert_true(waited_s < PATIENCE_S);
+        assert_false(door_until(&d, exceeds_limit, NULL, 1000));
+    }
     assert_int_equal(d.full_lines, 0);
 }
 

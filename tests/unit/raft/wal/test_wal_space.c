@@ -155,7 +155,7 @@ static void write_with_thinly_spread_dead_entries(uint64_t disk_call_ns)
     }
     fx_settle(&fx);
     wal_space(fx.wal, &space);
-    fx.params.size_max_bytes = fx.params.reserve_bytes + (space.used_bytes / 90 * 100);
+    fx.params.size_max_bytes = fx.params.reserve_bytes + (space.used_bytes / 92 * 100);
     fx_reopen(&fx);
     sim_node_disk_knobs(fx.node)->call_ns = disk_call_ns;
     for (uint64_t turn = 0; turn < TURNS; turn++) {
