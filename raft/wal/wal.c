@@ -381,6 +381,11 @@ int wal_accepts_in_reserve(const struct wal *wal, enum wal_share share)
     return accepts(wal, reserve_beyond(wal, share), wal_budget_usage(wal).queued_bytes, false);
 }
 
+bool wal_fits_in_reserve(const struct wal *wal, enum wal_share share, uint64_t bytes)
+{
+    return accepts(wal, reserve_beyond(wal, share), wal_budget_usage(wal).queued_bytes + bytes, false) == 0;
+}
+
 uint64_t wal_room_bytes(const struct wal *wal, enum wal_share share)
 {
     struct wal_space space;

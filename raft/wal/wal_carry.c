@@ -165,6 +165,31 @@ uint64_t wal_cleaners_room_bytes(const struct wal *wal)
     return 2 * wal->params.file_size_bytes * wal->params.budget->n_logs;
 }
 
+static bool has_dead_percent(const struct wal *wal, const struct wal_space *space, uint64_t percent)
+{
+    return space->dead_bytes >= (space->limit_bytes / 100 * percent) + wal_budget_usage(wal).wasted_bytes;
+}
+
+static bool is_above(const struct wal *wal, const struct wal_space *space, enum wal_level level)
+{
+    return space->used_bytes + wal->queue_bytes > space->limit_bytes / 100 * level;
+}
+
+/* A cleaner that has little to free may never catch up. Producers are then better off with an error, or another leader. */
+static bool may_wait_for_last_room(const struct wal *wal)
+{
+    return env_now_ms(wal->env) < wal->carry.wait_until_ms || MUTANT(PRODUCERS_WAIT_FOR_EVER);
+}
+
+/* A log near or above its limit would stay there without this. It does no harm if the log is full anyway, or if
+ * producers wait meanwhile. */
+static bool copy_may_use_reserve(const struct wal *wal, const struct wal_space *space, uint64_t bytes)
+{
+    return (space->used_bytes > space->limit_bytes || may_wait_for_last_room(wal)) &&
+           has_dead_percent(wal, space, 100 - WAL_CLEAN_LIVE_MOST) &&
+           wal_fits_in_reserve(wal, WAL_SHARE_CLEAN_MORE, bytes) && !MUTANT(FULL_LOG_KEEPS_FULLER_FILES);
+}
+
 /* These files free little, so their copies must not make the log full. */
 static void choose_for_room(struct wal *wal, const struct wal_space *space, uint64_t now_ms)
 {
@@ -187,8 +212,10 @@ static void choose_for_room(struct wal *wal, const struct wal_space *space, uint
             return;
         }
         bytes += best->live_bytes;
-        if (space->used_bytes + (bytes * wal->params.budget->n_logs) > space->limit_bytes ||
-            (n > 0 && bytes > batch_bytes(wal, space))) {
+        uint64_t all_bytes = bytes * wal->params.budget->n_logs;
+        bool fits = space->used_bytes + all_bytes <= space->limit_bytes;
+
+        if (n == 0 ? !fits && !copy_may_use_reserve(wal, space, all_bytes) : !fits || bytes > batch_bytes(wal, space)) {
             return;
         }
         take(wal, best);
@@ -291,39 +318,37 @@ static void choose_purged(struct wal *wal)
 
 /* Files are chosen when one was closed or freed, and at each tick. A log that has just become nearly full cannot wait
  * for that: the rest of the current file may be the room that the copies need. */
-static void choose(struct wal *wal)
+static void choose(struct wal *wal, const struct wal_space *space)
 {
     bool has_purged = wal->carry.purging;
-    struct wal_space space;
     uint64_t now_ms;
 
-    wal_space(wal, &space);
-    if (!wal->carry_due && (wal->carry.nearly_full || !nearly_full(&space))) {
+    if (!wal->carry_due && (wal->carry.nearly_full || !nearly_full(space))) {
         return;
     }
     now_ms = env_now_ms(wal->env);
     wal->carry_due = false;
-    wal->carry.nearly_full = nearly_full(&space);
+    wal->carry.nearly_full = nearly_full(space);
     wal->carry.wasted_bytes = dead_bytes_where(wal, cannot_shrink);
     wal->carry.walk = (struct wal_walk){0};
     wal->carry.sorting = false;
     wal->carry.purging = false;
-    choose_rotten(wal, &space, now_ms);
+    choose_rotten(wal, space, now_ms);
     /* A purge gets every other turn, because a busy log can have nearly empty files all the time. */
     if (!wal->carry.active && !has_purged) {
         choose_purged(wal);
     }
     if (!wal->carry.active && (!wal->purge.defers_cleaning || wal->carry.nearly_full)) {
-        choose_emptiest(wal, &space, now_ms);
+        choose_emptiest(wal, space, now_ms);
     }
     if (!wal->carry.active) {
         choose_purged(wal);
     }
     if (!wal->carry.active) {
-        choose_for_room(wal, &space, now_ms);
+        choose_for_room(wal, space, now_ms);
     }
     if (!wal->carry.active && !wal->purge.defers_cleaning && may_sort(wal)) {
-        choose_scattered(wal, &space, now_ms);
+        choose_scattered(wal, space, now_ms);
     }
 }
 
@@ -478,24 +503,26 @@ static bool sorting_must_end(const struct wal *wal)
            !may_sort(wal);
 }
 
+/* The cleaner's own copies can exceed the limit until their originals are dropped. */
+static bool frees_last_room(const struct wal *wal, const struct wal_space *space)
+{
+    uint64_t copies_bytes = MUTANT(CLEANER_MAKES_LOG_FULL) ? 0 : wal_cleaners_room_bytes(wal) / 2;
+
+    return is_above(wal, space, WAL_LEVEL_THROTTLE) && space->used_bytes <= space->limit_bytes + copies_bytes &&
+           has_dead_percent(wal, space, 100 - WAL_CLEAN_LIVE_MOST) && wal_cleaner_is_busy(wal) &&
+           !MUTANT(PRODUCERS_OUTRUN_CLEANER);
+}
+
 bool wal_cleaner_is_behind(const struct wal *wal)
 {
     struct wal_space space;
 
     wal_space(wal, &space);
-    uint64_t bytes = space.used_bytes + wal->queue_bytes;
-    uint64_t percent_bytes = space.limit_bytes / 100;
-    /* Its own copies can exceed the limit until their originals are dropped. */
-    uint64_t copies_bytes = MUTANT(CLEANER_MAKES_LOG_FULL) ? 0 : wal_cleaners_room_bytes(wal) / 2;
-
-    if (bytes <= percent_bytes * WAL_LEVEL_BEHIND || space.used_bytes > space.limit_bytes + copies_bytes) {
-        return false;
+    if (frees_last_room(wal, &space) && may_wait_for_last_room(wal)) {
+        return true;
     }
-    bool is_last_room = bytes > percent_bytes * WAL_LEVEL_THROTTLE && !MUTANT(PRODUCERS_OUTRUN_CLEANER);
-    uint64_t dead_percent = is_last_room ? 100 - WAL_CLEAN_LIVE_MOST : WAL_CLEAN_DEAD_BEHIND;
-
-    return space.dead_bytes >= (percent_bytes * dead_percent) + wal_budget_usage(wal).wasted_bytes &&
-           wal_cleaner_is_busy(wal);
+    return is_above(wal, &space, WAL_LEVEL_BEHIND) && space.used_bytes <= space.limit_bytes &&
+           has_dead_percent(wal, &space, WAL_CLEAN_DEAD_BEHIND) && wal_cleaner_is_busy(wal);
 }
 
 bool wal_cleaner_is_busy(const struct wal *wal)
@@ -529,6 +556,12 @@ bool wal_carry_delays_flush(struct wal *wal)
 
 void wal_carry_step(struct wal *wal)
 {
+    struct wal_space space;
+
+    wal_space(wal, &space);
+    if (!frees_last_room(wal, &space)) {
+        wal->carry.wait_until_ms = env_now_ms(wal->env) + WAL_LAST_ROOM_WAIT_MS;
+    }
     if (round_continues(wal)) {
         start_steps(wal);
     }
@@ -537,7 +570,7 @@ void wal_carry_step(struct wal *wal)
     }
     wal->carry.round_bytes = 0;
     if (!wal->carry.active && wal->n_copies == 0) {
-        choose(wal);
+        choose(wal, &space);
     }
     if (!wal->carry.active) {
         return;

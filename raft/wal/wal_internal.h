@@ -378,6 +378,7 @@ struct wal {
         uint64_t round_bytes;    /* of the steps that began since none was under way */
         uint64_t sort_end_bytes; /* sorting ends when more of the directory is used */
         uint64_t wasted_bytes;   /* see struct wal_usage; when files were last chosen */
+        uint64_t wait_until_ms;  /* producers wait no longer for a cleaner that has little to free */
         struct wal_walk walk;
         struct timer pause; /* between two steps of sorting or purging */
     } carry;

@@ -52,6 +52,7 @@
 #define WAL_CARRY_ROOM_SHARE 12u              /* this part of the free space is carried together */
 #define WAL_CARRY_FILES_MAX 64u               /* that are emptied together */
 #define WAL_CARRY_GAP_MS 1000u                /* from some files to the next: for so long the cleaner still counts as busy */
+#define WAL_LAST_ROOM_WAIT_MS 10000U          /* the longest wait of producers from WAL_LEVEL_THROTTLE on */
 #define WAL_CARRY_RETRY_MS 10000u             /* for a file with entries that could not be read */
 #define WAL_PURGE_STEP_BYTES (64u << 10)      /* of a step that replaces old files while the log has appends */
 #define WAL_SCATTERED_BYTES (64u << 10)       /* a file is scattered if its average run is shorter */

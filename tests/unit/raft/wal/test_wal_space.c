@@ -2,6 +2,7 @@
  * refused before the disk is full. */
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include "raft/wal/wal_limits.h"
 #include "raft/wal/wal_internal.h"
@@ -210,6 +211,64 @@ static void producers_wait_while_the_copies_of_the_cleaner_exceed_the_limit(void
     }
     assert_true(exceeded_ms > 0);
     assert_int_equal(wal_accepts(fx.wal), 0);
+    fx_free(&fx);
+}
+
+enum { THIN_LIVE_ENTRIES = 1500 };
+
+/* Every eleventh entry is dead, and the log is at @used_percent of its limit. */
+static void open_with_thinly_spread_dead_entries(struct fx *fx, uint64_t used_percent)
+{
+    enum { LIVE_PER_TURN = 10, TURNS = THIN_LIVE_ENTRIES / LIVE_PER_TURN, BYTES = 20000 };
+    struct wal_space space;
+
+    fx_init(fx, 49);
+    fx->params.file_size_bytes = 2U << 20;
+    fx->params.reserve_bytes = 8U << 20;
+    fx_open(fx);
+    fx_create(fx, NOISE, 1, true);
+    fx_create(fx, 1, 11, true);
+    for (uint64_t i = 0; i < TURNS; i++) {
+        fx_append(fx, 1, 1 + (LIVE_PER_TURN * i), LIVE_PER_TURN, 1, BYTES);
+        fx_append(fx, NOISE, 1 + i, 1, 1, BYTES);
+    }
+    fx_trim(fx, NOISE, TURNS + 1);
+    fx_settle(fx);
+    wal_space(fx->wal, &space);
+    fx->params.size_max_bytes = fx->params.reserve_bytes + (space.used_bytes / used_percent * 100);
+    fx_reopen(fx);
+}
+
+/* A follower cannot make producers wait, so its log can pass the limit before the cleaner has freed anything. */
+static void a_full_log_frees_thinly_spread_dead_entries(void **state)
+{
+    struct wal_space space;
+    struct fx fx;
+
+    open_with_thinly_spread_dead_entries(&fx, 102);
+    sim_world_run_for(fx.world, 60000 * SIM_MS);
+    wal_space(fx.wal, &space);
+    assert_in_range(space.used_bytes * 100 / space.limit_bytes, 0, WAL_LEVEL_AGAIN - 1);
+    fx_assert_log(&fx, 1, 1, THIN_LIVE_ENTRIES);
+    fx_free(&fx);
+}
+
+static void producers_do_not_wait_long_for_a_slow_cleaner_that_frees_little(void **state)
+{
+    enum { STEP_MS = 100 };
+    uint64_t longest_ms = 0;
+    uint64_t waited_ms = 0;
+    struct fx fx;
+
+    open_with_thinly_spread_dead_entries(&fx, 100);
+    sim_node_disk_knobs(fx.node)->call_ns = 500 * SIM_MS;
+    for (unsigned ms = 0; ms < 60000; ms += STEP_MS) {
+        sim_world_run_for(fx.world, STEP_MS * SIM_MS);
+        waited_ms = wal_cleaner_is_behind(fx.wal) ? waited_ms + STEP_MS : 0;
+        longest_ms = MAX(longest_ms, waited_ms);
+    }
+    assert_in_range(longest_ms, WAL_LAST_ROOM_WAIT_MS / 2, WAL_LAST_ROOM_WAIT_MS + STEP_MS);
+    sim_node_disk_knobs(fx.node)->call_ns = 0;
     fx_free(&fx);
 }
 
@@ -764,6 +823,8 @@ int main(void)
         cmocka_unit_test(the_cleaner_waits_while_there_is_room),
         cmocka_unit_test(a_log_that_copies_have_filled_never_refuses_entries),
         cmocka_unit_test(producers_wait_while_the_copies_of_the_cleaner_exceed_the_limit),
+        cmocka_unit_test(a_full_log_frees_thinly_spread_dead_entries),
+        cmocka_unit_test(producers_do_not_wait_long_for_a_slow_cleaner_that_frees_little),
         cmocka_unit_test(the_cleaner_begins_as_soon_as_the_log_is_nearly_full),
         cmocka_unit_test(a_file_grows_for_a_larger_entry_and_is_counted),
         cmocka_unit_test(replaced_entries_do_not_come_back_when_their_replacement_moves),
