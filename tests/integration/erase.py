@@ -656,6 +656,7 @@ def restores():
         errors = restore(after)[1]
         check(f"request {lost}" in errors, errors)
         cairn.run("restore finish")
+        cairn.run("erase confirm orders --request 0", status=2, says="no request has the number 0")
         check("erasure_not_restored" in cairn.attempt("cluster check --json").stdout, "no finding names the request")
         cairn.run(f"erase confirm orders --request {lost}")
         check("erasure_not_restored" not in cairn.attempt("cluster check --json").stdout, "the finding stays")

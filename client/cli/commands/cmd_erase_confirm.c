@@ -4,6 +4,8 @@
 #include "client/src/admin_call.h"
 #include "proto/native/erase.pb-c.h"
 
+#define ALL_REQUESTS UINT64_MAX
+
 struct confirm_args {
     uint64_t request;
 };
@@ -17,7 +19,7 @@ static int run_confirm(struct cli *cli, const struct command *command, int argc,
 {
     Cairn__Native__EraseRequest request = CAIRN__NATIVE__ERASE_REQUEST__INIT;
     Cairn__Native__EraseResponse *response = NULL;
-    struct confirm_args args = {0};
+    struct confirm_args args = {.request = ALL_REQUESTS};
     struct cairn_error error;
     const char *topic = NULL;
     int rv = cli_begin(cli, command, argc, argv, &args, "topic", &topic);
@@ -25,10 +27,13 @@ static int run_confirm(struct cli *cli, const struct command *command, int argc,
     if (rv >= 0) {
         return rv;
     }
+    if (args.request == 0) {
+        return cli_usage(command, "no request has the number 0; cairn cluster check lists the requests");
+    }
     request.action = CAIRN__NATIVE__ERASE_ACTION__ERASE_CONFIRM;
     request.topics = (char **)(uintptr_t)&topic;
     request.n_topics = 1;
-    request.request = args.request;
+    request.request = args.request == ALL_REQUESTS ? 0 : args.request;
     if (admin_ask(cli->client, &request, cli_left_ms(cli), "erase confirm", (void *)&response, &error) != 0) {
         return cli_fail(&error);
     }
