@@ -312,6 +312,15 @@ static struct engine_call *ask(struct queue_node *node, Cairn__Native__QueueFetc
     return call;
 }
 
+/* A lock's age counts from the start of its fetch, so a long wait would leave no time to begin the job. */
+static uint32_t fetch_wait_ms(const struct engine_queue *q)
+{
+    if (q->lock_ns == 0 || MUTANT(FETCH_OUTLASTS_LOCK)) {
+        return WAIT_MS;
+    }
+    return (uint32_t)MIN(WAIT_MS, q->lock_ns / NS_PER_MS / 3);
+}
+
 static void fetch(struct queue_node *node, uint32_t max_records)
 {
     struct engine_queue *q = node->queue;
@@ -327,7 +336,7 @@ static void fetch(struct queue_node *node, uint32_t max_records)
         }
         add_partition(m, part->topic->id, part->partition);
         m->max_records = max_records;
-        m->max_wait_ms = WAIT_MS;
+        m->max_wait_ms = fetch_wait_ms(q);
         if (n == 0 || topics[n - 1] != part->topic) {
             topics[n++] = meta_topic_acquire(q->engine, part->topic->name);
         }

@@ -755,6 +755,23 @@ static void a_frozen_worker_begins_no_job_that_it_has_prefetched(void **state)
     finish_partition();
 }
 
+static void idle_workers_with_short_locks_begin_each_job_at_once(void **state)
+{
+    set_config("group.g.share.record.lock.duration.ms", "300");
+    create_backlog(1, 3, 1);
+    worker_start(&workers[0]);
+    worker_start(&workers[1]);
+    finish_within(LIMIT_MS);
+    for (uint32_t i = 0; i < KEYS; i++) {
+        door_run(&d, 1000 + (43 * i));
+        ledger.expected = ++ledger.offsets;
+        write_records(&topic, 0, 1);
+        door_run(&d, 50);
+        assert_int_equal(ledger.payments[0][KEYS + i].calls, 1);
+    }
+    finish_within(LIMIT_MS);
+}
+
 static void start_with_short_hold(void)
 {
     set_config("group.g.share.record.lock.duration.ms", "2000");
@@ -872,6 +889,7 @@ int main(int argc, char **argv)
         TEST(results_outlast_an_outage_of_the_cluster),
         TEST(an_invalid_result_rejects_only_its_own_job),
         TEST(only_invalid_results_slow_the_worker_down),
+        TEST(idle_workers_with_short_locks_begin_each_job_at_once),
         TEST(a_frozen_worker_begins_no_job_that_it_has_prefetched),
         TEST(a_slow_job_is_reported_and_runs_only_once),
         TEST(a_job_that_hangs_is_reported_and_called_again),
