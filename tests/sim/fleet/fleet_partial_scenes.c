@@ -131,7 +131,12 @@ static void narrow_until_late(struct partial *p)
 {
     const struct partition *loaded = fleet_partition_on(p->fleet, p->victim->i, p->loaded_group);
 
-    if (p->narrow.has_shown || loaded == NULL || !loaded->replica.leading) {
+    if (p->narrow.has_shown) {
+        return;
+    }
+    if (loaded == NULL || !loaded->replica.leading) {
+        /* Links that have carried the load for a while show only now, and the other leaderships need time to follow. */
+        p->harmless_ns = elapsed_ns(p) > NARROW_SHOWS_NS ? elapsed_ns(p) - NARROW_SHOWS_NS : 0;
         p->narrow.has_shown = true;
         return;
     }
