@@ -6,6 +6,7 @@
 
 #include "node/shard/shard_internal.h"
 #include "raft/wal/wal.h"
+#include "raft/wal/wal_purge.h"
 
 #define MIB(bytes) ((bytes) >> 20)
 
@@ -154,6 +155,7 @@ void log_space_turn(struct shard *shard)
         return;
     }
     shard->log_space = state;
+    wal_set_full(shard->wal, state == LOG_SPACE_FULL);
     log_space_tell(shard);
     log_event(shard->env->logger, lines[state].level, lines[state].event,
               "shard=%" PRIu32 " used_bytes=%" PRIu64 " limit_bytes=%" PRIu64 " limited_by=%s hint=%s", shard->id,

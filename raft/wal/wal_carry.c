@@ -170,23 +170,15 @@ static bool has_dead_percent(const struct wal *wal, const struct wal_space *spac
     return space->dead_bytes >= (space->limit_bytes / 100 * percent) + wal_budget_usage(wal).wasted_bytes;
 }
 
-static bool is_above(const struct wal *wal, const struct wal_space *space, enum wal_level level)
+void wal_set_full(struct wal *wal, bool is_full)
 {
-    return space->used_bytes + wal->queue_bytes > space->limit_bytes / 100 * level;
+    wal->carry.is_full = is_full;
 }
 
-/* A cleaner that has little to free may never catch up. Producers are then better off with an error, or another leader. */
-static bool may_wait_for_last_room(const struct wal *wal)
-{
-    return env_now_ms(wal->env) < wal->carry.wait_until_ms || MUTANT(PRODUCERS_WAIT_FOR_EVER);
-}
-
-/* A log near or above its limit would stay there without this. It does no harm if the log is full anyway, or if
- * producers wait meanwhile. */
+/* A full log has no room below its limit, and would stay full. */
 static bool copy_may_use_reserve(const struct wal *wal, const struct wal_space *space, uint64_t bytes)
 {
-    return (space->used_bytes > space->limit_bytes || may_wait_for_last_room(wal)) &&
-           has_dead_percent(wal, space, 100 - WAL_CLEAN_LIVE_MOST) &&
+    return wal->carry.is_full && has_dead_percent(wal, space, 100 - WAL_CLEAN_LIVE_MOST) &&
            wal_fits_in_reserve(wal, WAL_SHARE_CLEAN_MORE, bytes) && !MUTANT(FULL_LOG_KEEPS_FULLER_FILES);
 }
 
@@ -501,6 +493,17 @@ static bool sorting_must_end(const struct wal *wal)
     wal_space(wal, &space);
     return space.used_bytes > MIN(wal->carry.sort_end_bytes, space.limit_bytes / 100 * WAL_LEVEL_BEHIND) ||
            !may_sort(wal);
+}
+
+static bool is_above(const struct wal *wal, const struct wal_space *space, enum wal_level level)
+{
+    return space->used_bytes + wal->queue_bytes > space->limit_bytes / 100 * level;
+}
+
+/* A cleaner that has little to free may never catch up. Producers are then better off with an error, or another leader. */
+static bool may_wait_for_last_room(const struct wal *wal)
+{
+    return env_now_ms(wal->env) < wal->carry.wait_until_ms || MUTANT(PRODUCERS_WAIT_FOR_EVER);
 }
 
 /* The cleaner's own copies can exceed the limit until their originals are dropped. */

@@ -370,6 +370,7 @@ struct wal {
         bool active;
         bool sorting;
         bool purging;
+        bool is_full; /* wal_set_full() */
         bool nearly_full;  /* the log, when files were last chosen */
         uint32_t steps;    /* that wait for their reads or writes */
         uint32_t reads;    /* those of them that wait for their reads */

@@ -32,6 +32,8 @@ void wal_make_room(struct wal *wal, uint64_t used_bytes);
 uint64_t wal_staying_bytes(const struct wal *wal);
 /* What the cleaners of the budget may write before they have freed anything, when space is short. */
 uint64_t wal_cleaners_room_bytes(const struct wal *wal);
+/* While its owner reports the log as full, the cleaner may use the reserve for files of which little is dead. */
+void wal_set_full(struct wal *wal, bool is_full);
 
 /* Replace the files for @round within about @within_ms; 0: as fast as appends allow. An older round is finished first,
  * so call it until status->done has reached @round, also after a start. */

@@ -6,6 +6,7 @@
 
 #include "raft/wal/wal_limits.h"
 #include "raft/wal/wal_internal.h"
+#include "raft/wal/wal_purge.h"
 #include "tests/unit/raft/wal/fixture.h"
 
 #define NOISE 9
@@ -246,6 +247,7 @@ static void a_full_log_frees_thinly_spread_dead_entries(void **state)
     struct fx fx;
 
     open_with_thinly_spread_dead_entries(&fx, 102);
+    wal_set_full(fx.wal, true);
     sim_world_run_for(fx.world, 60000 * SIM_MS);
     wal_space(fx.wal, &space);
     assert_in_range(space.used_bytes * 100 / space.limit_bytes, 0, WAL_LEVEL_AGAIN - 1);
@@ -261,6 +263,7 @@ static void producers_do_not_wait_long_for_a_slow_cleaner_that_frees_little(void
     struct fx fx;
 
     open_with_thinly_spread_dead_entries(&fx, 100);
+    wal_set_full(fx.wal, true);
     sim_node_disk_knobs(fx.node)->call_ns = 500 * SIM_MS;
     for (unsigned ms = 0; ms < 60000; ms += STEP_MS) {
         sim_world_run_for(fx.world, STEP_MS * SIM_MS);
