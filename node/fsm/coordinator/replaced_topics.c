@@ -99,7 +99,7 @@ static bool has_old_position(const struct coordinator *c, const struct live_memb
                has_old_task(c, m, m->info.managed.revoking, found);
     }
     if (!blob_is(m->group->protocol_type, "consumer")) {
-        return false; /* members of share groups have no positions, and other assignments cannot be read */
+        return false; /* other assignments cannot be read */
     }
     if (m->group->managed) {
         return find_replaced(c, m->group, m->info.managed.assigned, found) ||
@@ -168,6 +168,13 @@ static void restart_members(struct coordinator *c, struct live_group *g, bool sa
     group_rebalance(c, g);
 }
 
+/* The members of a share group have no positions. Its revision must stay that of its targets: while it awaits a topic,
+ * its lookups are answered with a revision from before that topic, and managed_find_topics() would refuse them. */
+static bool keeps_revision(const struct live_group *g)
+{
+    return g->n_members > 0 && consumer_is_share(g->managed, g->protocol_type) && !MUTANT(AWAITED_TOPIC_BLOCKS_JOINS);
+}
+
 int coordinator_note_replaced(struct coordinator *c, const struct coordinator_request *request)
 {
     const struct topic_table *replaced = &request->replaced;
@@ -184,7 +191,7 @@ int coordinator_note_replaced(struct coordinator *c, const struct coordinator_re
     }
     topic_table_set(&c->replaced, replaced);
     HASH_ITER (hh, c->groups, g, next) {
-        if (g->revision < replaced->revision) {
+        if (g->revision < replaced->revision && !keeps_revision(g)) {
             group_start_added_partitions(c, g);
             restart_members(c, g, request->saves_restarts, found);
             coordinator_end(c, g);

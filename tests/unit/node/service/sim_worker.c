@@ -13,6 +13,7 @@
 #include "node/fsm/cluster_features.h"
 #include "node/fsm/coordinator/targets.h"
 #include "node/shard/partition/partition_internal.h"
+#include "tests/unit/node/fixture/access_calls.h"
 #include "tests/unit/node/fixture/queue_calls.h"
 #include "tests/unit/node/fixture/worker_process.h"
 
@@ -450,6 +451,43 @@ static void an_awaited_topic_outlasts_its_first_partition_and_the_member(void **
     finish_within(40000);
 }
 
+static int join_for_both_topics(const char *member)
+{
+    Cairn__Native__ConsumerHeartbeatRequest m = CAIRN__NATIVE__CONSUMER_HEARTBEAT_REQUEST__INIT;
+    char *names[] = {TEXT("other"), TEXT("t")};
+    struct door_conn *c = door_connect(&d, coordinator_of("g"));
+
+    m.group = TEXT("g");
+    m.member = TEXT(member);
+    m.topics = names;
+    m.n_topics = 2;
+    m.rebalance_timeout_ms = 1000;
+    m.share = true;
+    int status = access_call(c, CALL_CONSUMER_HEARTBEAT, &m.base);
+    door_disconnect(c);
+    return status;
+}
+
+static void members_join_while_a_recreated_topic_lacks_its_first_partition(void **state)
+{
+    struct uuid other;
+
+    assert_int_equal(door_create_topic(&d, "other", 1, 3, &other), 0);
+    assert_int_equal(door_create_topic(&d, "t", 1, 3, &topic), 0);
+    wait_for_topic();
+    do {
+        assert_int_equal(door_delete_topic(&d, "t"), 0);
+        assert_int_equal(door_create_topic(&d, "t", PARTITIONS, 1, &topic), 0);
+    } while (door_leader(&d, &topic, 0) == coordinator_of("g") || door_leader(&d, &topic, 0) == 1);
+    write_one_record_per_key();
+    unsigned leader = door_leader(&d, &topic, 0);
+    door_kill(&d, leader);
+    door_run(&d, 20000);
+    assert_int_equal(join_for_both_topics("new"), 0);
+    door_start(&d, leader);
+    finish_within(80000);
+}
+
 static void a_topic_that_is_older_than_the_subscription_starts_at_its_end(void **state)
 {
     struct uuid other;
@@ -875,6 +913,7 @@ int main(int argc, char **argv)
         TEST(an_awaited_topic_is_read_from_its_beginning),
         TEST(the_next_coordinator_knows_the_awaited_topic),
         TEST(an_awaited_topic_outlasts_its_first_partition_and_the_member),
+        TEST(members_join_while_a_recreated_topic_lacks_its_first_partition),
         TEST(a_topic_that_is_older_than_the_subscription_starts_at_its_end),
         TEST(a_disconnect_before_the_delivery_costs_no_attempts),
         TEST(a_job_that_hangs_runs_out_of_attempts),
