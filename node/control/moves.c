@@ -11,6 +11,7 @@
 #include "node/control/throttle.h"
 #include "node/fsm/cluster_features.h"
 #include "node/fsm/metadata/cluster_config.h"
+#include "node/fsm/metadata/metadata_changes.h"
 #include "node/fsm/metadata/metadata_disk_moves.h"
 #include "node/shard/partition/partition_lag.h"
 #include "proto/base/copy_limit.h"
@@ -386,10 +387,11 @@ static uint32_t max_percent(const struct members_op *op, const struct metadata_r
 {
     const struct metadata_fsm *m = op->control->metadata;
     const struct metadata_node *target = metadata_fsm_node(m, r->node);
-    struct copy_facts copy = {.is_in_place = !r->adding,
-                              .replaces_dead = replaces_dead_replica(op),
-                              .to_substitute = target != NULL && target->is_substitute};
+    struct copy_facts copy = {.is_in_place = !r->adding, .replaces_dead = replaces_dead_replica(op)};
 
+    if (r->adding && copy.replaces_dead && target != NULL) {
+        copy.to_substitute = metadata_is_substitute(m, target);
+    }
     return (uint32_t)copy_max_percent((int)cluster_config_number(m, CLUSTER_CONFIG_COPY_FILL), copy);
 }
 

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "node/fsm/metadata/cluster_config.h"
+#include "node/fsm/metadata/metadata_changes.h"
 #include "node/native/native_internal.h"
 #include "node/service/balance/service_balance.h"
 #include "node/service/health/service_check.h"
@@ -64,7 +65,7 @@ static bool list_nodes(struct survey_request *r, Cairn__Native__SurveyResponse *
         nodes[i].alive = service_node_presumed_alive(s, from->node);
         nodes[i].leaving = from->leaving;
         nodes[i].drained = from->drained;
-        nodes[i].substitute = from->is_substitute;
+        nodes[i].substitute = metadata_is_substitute(service_metadata(s), from);
         for (uint32_t k = 0; k < n_voters; k++) {
             nodes[i].voter |= voters[k] == from->node;
         }

@@ -34,6 +34,8 @@ uint64_t metadata_changes_next(const struct metadata_fsm *m);
 /* NULL: the change is too old, or it was not limited to some groups. Then any group may have changed. */
 const struct metadata_change *metadata_change_at(const struct metadata_fsm *m, uint64_t number);
 struct metadata_node_load metadata_node_load(const struct metadata_fsm *m, uint32_t node);
+/* See metadata_node.is_substitute. Before COPY_FILL_VERSION it may visit all partitions, if a node is missing. */
+bool metadata_is_substitute(const struct metadata_fsm *m, const struct metadata_node *n);
 
 /* ---- for the state machine itself ---- */
 

@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include "node/fsm/cluster_features.h"
 #include "node/fsm/metadata/metadata_disk_moves.h"
@@ -137,7 +138,53 @@ void metadata_renew_replicas(struct metadata_fsm *m, const struct metadata_node 
     }
 }
 
-/* Once a substitute has its first replicas, nothing else tells it from the nodes that had their own before. */
+static bool is_lost(const struct metadata_fsm *m, const struct metadata_node *n)
+{
+    return (n->missing_ms > 0 || n->leaving) && metadata_node_load(m, n->node).replicas > 0;
+}
+
+/* Whether @n can have been empty when @lost went missing. Then all its replicas are newer than those of @lost, and it
+ * is in a partition of @lost only while it is added there. */
+static bool came_after(const struct metadata_fsm *m, const struct metadata_node *n, const struct metadata_node *lost)
+{
+    uint64_t oldest = UINT64_MAX;
+    uint64_t newest_lost = 0;
+
+    metadata_for_each_stored_partition (p, m) {
+        const struct metadata_replica *own = metadata_replica_on(p, n->node);
+        const struct metadata_replica *other = metadata_replica_on(p, lost->node);
+
+        if (own != NULL && other != NULL && !own->adding && !MUTANT(ADDED_NODE_IS_SUBSTITUTE)) {
+            return false;
+        }
+        if (own != NULL) {
+            oldest = MIN(oldest, own->replica);
+        }
+        if (other != NULL) {
+            newest_lost = MAX(newest_lost, other->replica);
+        }
+        if (oldest <= newest_lost) {
+            return false;
+        }
+    }
+    return true;
+}
+
+/* Before COPY_FILL_VERSION no mark can be stored, so the replicas have to tell. */
+bool metadata_is_substitute(const struct metadata_fsm *m, const struct metadata_node *n)
+{
+    if (m->cluster_version >= COPY_FILL_VERSION || MUTANT(SUBSTITUTE_NEEDS_FINALIZING)) {
+        return n->is_substitute;
+    }
+    for (uint32_t i = 0; i < m->n_nodes; i++) {
+        if (is_lost(m, m->nodes[i]) && came_after(m, n, m->nodes[i])) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Once a substitute has its first replicas, only the mark tells it for certain from the other nodes. */
 void metadata_mark_substitutes(struct metadata_fsm *m)
 {
     bool lacks_node = false;
@@ -146,8 +193,7 @@ void metadata_mark_substitutes(struct metadata_fsm *m)
         return;
     }
     for (uint32_t i = 0; i < m->n_nodes; i++) {
-        const struct metadata_node *n = m->nodes[i];
-        lacks_node |= (n->missing_ms > 0 || n->leaving) && metadata_node_load(m, n->node).replicas > 0;
+        lacks_node |= is_lost(m, m->nodes[i]);
     }
     for (uint32_t i = 0; i < m->n_nodes; i++) {
         struct metadata_node *n = m->nodes[i];

@@ -5,6 +5,7 @@
 
 #include "node/fsm/metadata/metadata_state.h"
 #include "node/fsm/metadata/name_history.h"
+#include "proto/base/mutant.h"
 
 static uint32_t min_u32(uint32_t a, uint32_t b)
 {
@@ -15,6 +16,12 @@ static void raise(struct metadata_fsm *m, uint32_t version)
 {
     if (m->cluster_version < ORIGIN_ID_VERSION && version >= ORIGIN_ID_VERSION) {
         name_history_date_all(m);
+    }
+    if (m->cluster_version < COPY_FILL_VERSION && version >= COPY_FILL_VERSION &&
+        !MUTANT(SUBSTITUTE_LOST_BY_FINALIZING)) {
+        for (uint32_t i = 0; i < m->n_nodes; i++) {
+            m->nodes[i]->is_substitute = metadata_is_substitute(m, m->nodes[i]);
+        }
     }
     m->cluster_version = version > m->cluster_version ? version : m->cluster_version;
 }

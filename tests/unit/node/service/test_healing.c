@@ -2,6 +2,7 @@
  * partition may refuse a record at any time. */
 #include <stdlib.h>
 
+#include "node/fsm/cluster_features.h"
 #include "node/fsm/metadata/metadata_erasure.h"
 #include "node/service/task/job.h"
 #include "proto/base/node_rank.h"
@@ -282,6 +283,89 @@ static void full_nodes_leave_a_new_node_to_healing(void **state)
     assert_int_equal(replicas_on(substitute), REPLICAS_OF_NODE);
 }
 
+/* ---- before the upgrade is finalized ---- */
+
+static void begin_older_cluster(unsigned nodes)
+{
+    small_logs(seed);
+    d.version_max = COPY_FILL_VERSION - 1;
+    start_nodes(nodes);
+    create_loaded_topic(PARTITIONS);
+}
+
+/* The slow copies outlast a plan. */
+static unsigned replace_node_of_full_older_cluster(void)
+{
+    begin_older_cluster(3);
+    d.version_max = 0;
+    for (unsigned id = 1; id <= d.n; id++) {
+        door_kill(&d, id);
+        door_start(&d, id);
+        door_run(&d, 5000);
+    }
+    admin = door_connect_admin(&d, 1);
+    assert_int_equal(metadata_fsm_version(metadata()), COPY_FILL_VERSION - 1);
+    fill_to(93);
+    set_topic_config("t", "retention.bytes", "-1");
+    set_config("moves.concurrency", "1");
+    set_config("copy.unthrottled.bytes", "1024");
+    set_config("copy.max.bytes.per.second", "200000");
+    lose_node(3);
+    return add_node(LOG_BYTES);
+}
+
+static void an_empty_node_replaces_a_dead_one_in_an_older_cluster(void **state)
+{
+    unsigned substitute = replace_node_of_full_older_cluster();
+
+    IDLE_UNTIL(replicas_on(3) == 0 && !any_moves())
+    assert_int_equal(replicas_on(substitute), PARTITIONS);
+}
+
+static void a_substitute_stays_one_when_the_upgrade_is_finalized(void **state)
+{
+    Cairn__Native__UpgradeClusterRequest m = CAIRN__NATIVE__UPGRADE_CLUSTER_REQUEST__INIT;
+
+    (void)replace_node_of_full_older_cluster();
+    IDLE_UNTIL(replicas_on(3) < PARTITIONS)
+    m.finalize = true;
+    assert_int_equal(access_call(admin, CALL_UPGRADE_CLUSTER, &m.base), 0);
+    IDLE_UNTIL(replicas_on(3) == 0 && !any_moves())
+}
+
+static void healing_stops_at_the_limit_in_an_older_cluster(void **state)
+{
+    begin_older_cluster(4);
+    fill_to(77);
+    load.phase = "healing";
+    lose_node(LOST);
+    WRITE_UNTIL(healing_lacks_room() && !any_moves())
+    assert_in_range(fullest_percent(), 80, ROOM_FIT_PERCENT + NOISE_PERCENT);
+}
+
+/* All its replicas are newer than those of the dead node, as those of a substitute are. */
+static void a_node_that_was_added_earlier_is_no_substitute_in_an_older_cluster(void **state)
+{
+    small_logs(seed);
+    d.version_max = COPY_FILL_VERSION - 1;
+    d.spare_nodes = 2;
+    start_nodes(3);
+    create_loaded_topic(1);
+    unsigned added = add_node(LOG_BYTES);
+    move_first_partition(added);
+    IDLE_UNTIL(replicas_on(added) == 1 && !any_moves())
+    set_config("heal.enable", "false");
+    lose_node(2);
+    unsigned empty = add_node(LOG_BYTES);
+    door_run(&d, 30000);
+    Cairn__Native__SurveyRequest m = CAIRN__NATIVE__SURVEY_REQUEST__INIT;
+    m.whole = true;
+    Cairn__Native__SurveyResponse *r = ask_node(1, CALL_SURVEY, &m, &cairn__native__survey_response__descriptor);
+    assert_true(r->nodes[empty - 1]->substitute);
+    assert_false(r->nodes[added - 1]->substitute);
+    message_free(r);
+}
+
 /* ---- other work ---- */
 
 static void start_with_segments(uint32_t segment_bytes)
@@ -528,6 +612,10 @@ int main(int argc, char **argv)
         SCENE(a_new_disk_gets_all_its_replicas_back),
         SCENE(an_empty_node_replaces_a_dead_one),
         SCENE(full_nodes_leave_a_new_node_to_healing),
+        SCENE(an_empty_node_replaces_a_dead_one_in_an_older_cluster),
+        SCENE(a_substitute_stays_one_when_the_upgrade_is_finalized),
+        SCENE(healing_stops_at_the_limit_in_an_older_cluster),
+        SCENE(a_node_that_was_added_earlier_is_no_substitute_in_an_older_cluster),
         SCENE(a_compacted_replica_is_healed_only_with_room_for_its_passes),
         SCENE(the_passes_of_many_partitions_do_not_outrun_the_cleaner),
         SCENE(an_erasure_waits_instead_of_filling_the_log),
