@@ -10,6 +10,7 @@
 #include "proto/native/merge.h"
 
 #define STUCK_MS 60000
+#define LEADERS_STUCK_MS (HOLD_OUTAGE_MS + 20000) /* the outage may begin 10 s into the stage */
 #define LOSS_SOON_MS 3600000
 
 static bool is_stuck(const Cairn__Native__HoldStatus *status)
@@ -18,6 +19,9 @@ static bool is_stuck(const Cairn__Native__HoldStatus *status)
 
     if (status->stage == CAIRN__NATIVE__HOLD_STAGE__HOLD_GROUPS) {
         return group != NULL && group->idle_ms >= STUCK_MS;
+    }
+    if (status->stage == CAIRN__NATIVE__HOLD_STAGE__HOLD_LEADERS) {
+        return status->stage_ms >= LEADERS_STUCK_MS;
     }
     return status->stage != CAIRN__NATIVE__HOLD_STAGE__HOLD_PRODUCERS && status->stage_ms >= STUCK_MS;
 }

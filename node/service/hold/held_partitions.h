@@ -6,6 +6,8 @@
 #include "proto/native/partition_hold.pb-c.h"
 
 #define HOLD_PRODUCERS_LISTED_MAX 100 /* in a preview */
+/* After a leader went silent, producers may repeat old batches for so long: librdkafka waits 60 s for a response. */
+#define HOLD_OUTAGE_MS 70000
 
 /* For the next two operations. It begins zeroed. Set topic.name, topic.validate_only and @done. The result is in
  * topic.error and topic.text. */

@@ -16,7 +16,6 @@
 
 #define PAUSE_MS 500
 #define RETRIES_MS 10000 /* after a change of leader, producers may still be sending old batches again */
-#define OUTAGE_MS 70000  /* the same if the leader went silent, because librdkafka waits 60 s for a response */
 #define RELEASE_TIMEOUT_MS 5000
 
 struct hold_job {
@@ -275,7 +274,7 @@ static bool has_stable_leaders(struct task *t)
         job->terms = terms;
         job->stable_ms = now_ms;
     }
-    if (job->outage_ms != 0 && now_ms - job->outage_ms < OUTAGE_MS) {
+    if (job->outage_ms != 0 && now_ms - job->outage_ms < HOLD_OUTAGE_MS) {
         return false;
     }
     return now_ms - job->stable_ms >= MIN(topic->hold->producer_wait_ms, RETRIES_MS);

@@ -422,6 +422,25 @@ static void the_ends_wait_for_the_producers_of_a_leader_without_power(void **sta
     expect_described(live_node(), "to finish 1 record in");
 }
 
+static void the_wait_after_a_power_loss_is_no_lack_of_progress(void **state)
+{
+    unsigned leader = door_leader(&d, &topic, 0);
+
+    begin_hold();
+    commit("g", 0, 10);
+    door_run(&d, WAIT_MS - 1000);
+    sim_node_kill(d.nodes[leader - 1].machine, SIM_END_POWER);
+    door_run(&d, 30000);
+    door_start(&d, leader);
+    door_run(&d, 25000);
+    assert_true(has_finding("partitions_held", "are held, waiting for", "wait"));
+    for (unsigned waited_s = 0; is_held(); waited_s++) {
+        assert_true(waited_s < 60);
+        assert_false(has_finding("partitions_held", "without progress", ""));
+        door_run(&d, 1000);
+    }
+}
+
 /* The settings of a replica arrive shortly after it was opened. */
 static void forget_settings(uint32_t partition)
 {
@@ -466,6 +485,7 @@ int main(void)
         TEST(the_hold_goes_on_through_the_loss_of_each_node),
         TEST(the_ends_are_not_noted_directly_after_an_election),
         TEST(the_ends_wait_for_the_producers_of_a_leader_without_power),
+        TEST(the_wait_after_a_power_loss_is_no_lack_of_progress),
         TEST(a_replica_without_settings_serves_only_if_it_is_not_held),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
