@@ -1,15 +1,20 @@
 /* Tells another node which groups of this node's coordinators read a topic, and which of its clients produce to it. */
+#include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/param.h>
 
 #include "node/service/consumer/service_group.h"
 #include "node/service/hold/hold_internal.h"
 #include "node/service/service_client.h"
+#include "node/shard/queue/queue_op.h"
 #include "proto/native/merge.h"
 
 struct client_search {
     struct task_op op;
     struct uuid topic;
+    char name[METADATA_NAME_MAX + 1];
+    Cairn__Native__TopicClientsResponse *with_queues; /* the groups that have a queue in the topic */
     struct service_lag lag;
 };
 
@@ -81,6 +86,23 @@ static int add_reader(const struct service_lag_group *group, bool has_members, c
     return 0;
 }
 
+/* A share group that reads the topic, but whose queues were not looked up because too many other groups do. */
+static int add_unmeasured_reader(const struct coordinator_fetch *f, const char *topic,
+                                 Cairn__Native__TopicClientsResponse *out)
+{
+    Cairn__Native__TopicReader *reader = message_add(out, "groups");
+
+    if (reader == NULL || !hold_set_text(&reader->group, f->group)) {
+        return ERR_NOMEM;
+    }
+    for (uint32_t i = 0; i < f->n_subscriptions; i++) {
+        reader->has_members |= consumer_subscribes(f->subscriptions[i], topic);
+    }
+    reader->lag = -1;
+    reader->lag_ms = -1;
+    return 0;
+}
+
 static void groups_measured(struct task *t, void *data)
 {
     struct client_search *search = data;
@@ -93,11 +115,15 @@ static void groups_measured(struct task *t, void *data)
         return;
     }
     for (uint32_t i = 0; rv == 0 && i < lag->n_groups; i++) {
-        bool has_members = lag->fetch->calls[i].op.u.fetch.activity.n_members > 0;
-        if (lag->groups[i].error == 0) {
-            rv = add_reader(&lag->groups[i], has_members, &search->topic, response);
-        } else if (lag->groups[i].error != ERR_GROUP_NOT_FOUND) {
-            rv = lag->groups[i].error; /* it may be a reader */
+        const struct coordinator_fetch *f = &lag->fetch->calls[i].op.u.fetch;
+        const struct service_lag_group *group = &lag->groups[i];
+
+        if (group->error == 0) {
+            rv = add_reader(group, f->activity.n_members > 0, &search->topic, response);
+        } else if (group->error == ERR_GROUP_NOT_FOUND && f->share) {
+            rv = add_unmeasured_reader(f, search->name, response);
+        } else if (group->error != ERR_GROUP_NOT_FOUND && group->error != ERR_NOT_FOUND) {
+            rv = group->error; /* it was neither deleted nor filtered out, so it may be a reader */
         }
     }
     if (rv == 0) {
@@ -123,10 +149,65 @@ static void close_lag(void *lag)
     service_lag_close(lag);
 }
 
-void hold_handle_topic_clients(struct task *t, void *data)
+static struct client_search *search_of(const struct task *t)
+{
+    return ((struct peer_request *)t->state)->data;
+}
+
+/* A share group without members is known only by its queues. If they are not reported, naming it is refused. */
+static void queues_received(struct task *t, struct peer_response *response)
+{
+    struct client_search *search = search_of(t);
+    const Cairn__Native__QueueAnswer *m = response->message;
+
+    for (size_t i = 0; response->error == 0 && i < m->n_queues; i++) {
+        const struct metadata_partition *p =
+            metadata_fsm_partition_of_group(service_metadata(t->service), m->queues[i]->raft_group);
+        if (p == NULL || !uuid_equal(&p->topic->id, &search->topic)) {
+            continue;
+        }
+        Cairn__Native__TopicReader *reader = message_add(search->with_queues, "groups");
+        if (reader == NULL || !hold_set_text(&reader->group, m->queues[i]->group)) {
+            search->lag.error = ERR_NOMEM;
+        }
+    }
+}
+
+static int compare_names(const void *a, const void *b)
+{
+    return strcmp(*(char *const *)a, *(char *const *)b);
+}
+
+static void measure_groups(struct task *t)
 {
     static const struct service_context context = {
         .who = &service_identity_node, .listener = "", .client = "partition hold", .address = ""};
+    struct client_search *search = search_of(t);
+    size_t n = search->with_queues->n_groups;
+
+    if (search->lag.error != 0) {
+        peer_respond_error(t, search->lag.error);
+        return;
+    }
+    char **groups = (char **)task_alloc(t, n + 1, sizeof *groups);
+    if (groups == NULL) {
+        return;
+    }
+    for (size_t i = 0; i < n; i++) {
+        groups[i] = search->with_queues->groups[i]->group;
+    }
+    qsort((void *)groups, n, sizeof *groups, compare_names);
+    search->lag = (struct service_lag){.all = true,
+                                       .rough = true,
+                                       .filter = {.topic = search->name, .groups = groups, .n_groups = n},
+                                       .done = lag_done};
+    task_op_begin(t, &search->op, NULL);
+    service_lag(t->service, &context, &search->lag);
+}
+
+void hold_handle_topic_clients(struct task *t, void *data)
+{
+    Cairn__Native__QueueAsk survey = CAIRN__NATIVE__QUEUE_ASK__INIT;
     const Cairn__Native__TopicClientsRequest *request = data;
 
     if (request->topic_id.len != sizeof(struct uuid)) {
@@ -138,11 +219,20 @@ void hold_handle_topic_clients(struct task *t, void *data)
         return;
     }
     memcpy(&search->topic, request->topic_id.data, sizeof search->topic);
-    if (metadata_fsm_topic(service_metadata(t->service), &search->topic) == NULL) {
+    const struct metadata_topic *topic = metadata_fsm_topic(service_metadata(t->service), &search->topic);
+    if (topic == NULL) {
         peer_respond_error(t, ERR_UNKNOWN_TOPIC);
         return;
     }
-    search->lag = (struct service_lag){.all = true, .rough = true, .done = lag_done};
-    task_op_begin(t, &search->op, NULL);
-    service_lag(t->service, &context, &search->lag);
+    (void)snprintf(search->name, sizeof search->name, "%s", topic->name);
+    search->with_queues = task_own(t, message_new(&cairn__native__topic_clients_response__descriptor), message_free);
+    if (search->with_queues == NULL) {
+        return;
+    }
+    ((struct peer_request *)t->state)->data = search;
+    survey.verb = QUEUE_SURVEY;
+    survey.topic = search->name;
+    task_call(t, &(struct peer_call){.name = PEER_QUEUES, .request = &survey, .node = PEER_ALL_LIVE_NODES},
+              queues_received);
+    task_when_idle(t, measure_groups);
 }

@@ -6,6 +6,7 @@
 
 #include <cmocka.h>
 
+#include <stdio.h>
 #include <string.h>
 
 #include "node/fsm/cluster_features.h"
@@ -18,6 +19,7 @@
 #include "tests/unit/node/fixture/queue_calls.h"
 
 #define WAIT_MS 5000
+#define MANY_GROUPS 1010
 #define SETTLE_MS 20000 /* the wait is over, and a hold that could end has ended */
 
 static unsigned live_node(void)
@@ -258,6 +260,44 @@ static void the_default_groups_are_the_readers_with_members(void **state)
     assert_string_equal(known_topic()->hold->groups[1], "sharing");
 }
 
+/* More share groups on one node than a request for their lag looks up. */
+static void join_many_groups(void)
+{
+    unsigned node = coordinator_of("g");
+    char name[16];
+
+    for (unsigned i = 0, n = 0; n < MANY_GROUPS; i++) {
+        (void)snprintf(name, sizeof name, "many-%u", i);
+        if (service_coordinator_of(live_service(), name) == node) {
+            join(name, "t", true);
+            n++;
+        }
+    }
+}
+
+static void all_of_many_share_groups_are_awaited(void **state)
+{
+    join_many_groups();
+    add(2, NULL);
+    assert_int_equal(known_topic()->hold->n_groups, MANY_GROUPS);
+}
+
+static void a_share_group_without_members_is_found_by_its_queue(void **state)
+{
+    static struct member m;
+
+    set_config("group.s.share.auto.offset.reset", "earliest");
+    write_records(&topic, 0, 10);
+    join("s", "t", true);
+    member_open(&m, "s", 0);
+    assert_true(member_poll(&m) > 0);
+    member_close(&m);
+    door_run(&d, 70000);
+    expect_refusal(addition(2, "unknown"), ERR_GROUP_NOT_FOUND, "neither members nor offsets");
+    add(2, "s");
+    assert_true(is_held_later());
+}
+
 static void a_group_that_does_not_advance_is_named_until_the_release(void **state)
 {
     begin_hold();
@@ -369,7 +409,7 @@ static void the_hold_goes_on_through_the_loss_of_each_node(void **state)
     write_records(&topic, 1, 5);
     for (unsigned id = 1; id <= d.n; id++) {
         door_run(&d, 10000);
-        door_kill(&d, id);
+        sim_node_kill_without_resets(d.nodes[id - 1].machine); /* with resets, it may count as gone silent */
         door_run(&d, 10000);
         assert_false(serves(1));
         door_start(&d, id);
@@ -477,6 +517,8 @@ int main(void)
         TEST(impossible_additions_are_refused),
         cmocka_unit_test_setup_teardown(an_older_cluster_refuses, setup_older_cluster, teardown),
         TEST(the_default_groups_are_the_readers_with_members),
+        TEST(all_of_many_share_groups_are_awaited),
+        TEST(a_share_group_without_members_is_found_by_its_queue),
         TEST(a_group_that_does_not_advance_is_named_until_the_release),
         TEST(deleting_the_group_ends_the_hold),
         TEST(a_held_partition_makes_no_group_look_stalled),
