@@ -3,6 +3,7 @@
 #include <sys/param.h>
 
 #define NEWEST_TRIES_MAX 3 /* points whose metadata cannot be read */
+#define FAILURES_MAX 10    /* of one point in a row, while the bucket works */
 #define RETRY_MS 1000
 
 struct reading {
@@ -12,6 +13,8 @@ struct reading {
     struct source_read footer;
     int footer_status;
     task_cb *footer_found;
+    unsigned n_failures; /* of the point at @position */
+    task_cb *read_again;
     struct topic_requests *requests;
     size_t n_left; /* of these requests, which are handled newest first */
 };
@@ -27,18 +30,6 @@ static bool is_lasting(int status)
 {
     return status == ERR_NOT_FOUND || status == ERR_CORRUPT || status == ERR_MALFORMED || status == ERR_VERSION ||
            status == ERR_CONFIG || status == ERR_REFUSED;
-}
-
-/* Goes on with @next, or after a transient error with @again. Such an error would stop the import too. */
-static void retry_or_continue(struct task *t, int status, const char *errmsg, task_cb *again, task_cb *next)
-{
-    if (status != 0 && !is_lasting(status)) {
-        restore_work_note(t, errmsg);
-        task_sleep(t, RETRY_MS, again, NULL);
-    } else {
-        restore_work_note(t, "");
-        task_sleep(t, 0, next, NULL);
-    }
 }
 
 static void footer_read(struct source_read *read, int status)
@@ -65,20 +56,59 @@ static void find_footer(struct task *t, task_cb *found)
     source_find_footer(r->points->source, &r->footer, &listed->name, listed->size);
 }
 
+/* ---- failures ---- */
+
+static bool is_damaged(const struct reading *r, int status)
+{
+    return is_lasting(status) || (status != 0 && r->n_failures >= FAILURES_MAX);
+}
+
+/* If the restored point fails too, the bucket is at fault. That would also stop the import, so it is waited for. */
+static void restored_footer_read(struct task *t, void *data)
+{
+    struct reading *r = t->state;
+
+    if (r->footer_status == 0 || is_lasting(r->footer_status)) {
+        r->n_failures++;
+    } else {
+        r->n_failures = 0;
+    }
+    task_sleep(t, RETRY_MS, r->read_again, NULL);
+}
+
+/* Goes on with @next if the point was read or is damaged, and otherwise with @again. */
+static void retry_or_continue(struct task *t, int status, const char *errmsg, task_cb *again, task_cb *next)
+{
+    struct reading *r = t->state;
+
+    if (status == 0 || is_damaged(r, status)) {
+        r->n_failures = 0;
+        restore_work_note(t, "");
+        task_sleep(t, 0, next, NULL);
+        return;
+    }
+    restore_work_note(t, errmsg);
+    r->read_again = again;
+    r->footer_found = restored_footer_read;
+    r->footer.done = footer_read;
+    task_op_begin(t, &r->op, cancel_footer);
+    source_read_footer(r->points->source, &r->footer, r->points->restored);
+}
+
 /* ---- the newest metadata ---- */
 
 static task_cb list_points, read_newest;
 
 static void newest_replayed(struct task *t, int status, const char *errmsg)
 {
-    struct later_points *points = ((struct reading *)t->state)->points;
+    struct reading *r = t->state;
 
     if (status == 0) {
         restore_work_note(t, "");
         task_finish(t);
         return;
     }
-    points->n_damaged += is_lasting(status);
+    r->points->n_damaged += is_damaged(r, status);
     retry_or_continue(t, status, errmsg, read_newest, read_newest);
 }
 
@@ -120,9 +150,16 @@ static void points_listed(struct point_chain *chain, int status)
     struct later_points *points = container_of(chain, struct later_points, chain);
     struct task *t = points->listing.task;
 
-    if (task_op_end(&points->listing)) {
-        points->n_damaged = is_lasting(status);
-        retry_or_continue(t, status, chain->errmsg, list_points, read_newest);
+    if (!task_op_end(&points->listing)) {
+        return;
+    }
+    points->n_damaged = is_lasting(status);
+    if (status != 0 && !is_lasting(status)) {
+        restore_work_note(t, chain->errmsg);
+        task_sleep(t, RETRY_MS, list_points, NULL);
+    } else {
+        restore_work_note(t, "");
+        task_sleep(t, 0, read_newest, NULL);
     }
 }
 

@@ -1,15 +1,17 @@
 /* The restore points after the one that is restored. The newest one lists the later requests to erase keys, and they
- * all may have the hashes of these keys. Reads wait while the bucket is down, but skip a point that is damaged. */
+ * all may have the hashes of these keys. Reads wait while the bucket is down, but skip a point that is damaged,
+ * or that fails repeatedly while the restored point can be read. */
 #ifndef CAIRN_SERVICE_LATER_POINTS_H
 #define CAIRN_SERVICE_LATER_POINTS_H
 
 #include "node/service/restore/topic_requests.h"
 #include "raft/bucket/read/point_chain.h"
 
-/* It is in the memory of a task, zeroed except for the first two fields. The task's `stop` hook closes it. */
+/* It is in the memory of a task, zeroed except for the first three fields. The task's `stop` hook closes it. */
 struct later_points {
     struct source *source;
-    uint64_t after; /* the number of the newest point whose metadata is of no interest */
+    const struct object_ref *restored; /* borrowed */
+    uint64_t after;                    /* the number of the newest point whose metadata is of no interest */
     struct task_op listing;
     struct point_chain chain;
     struct restore_saved newest; /* its metadata is NULL if no later point can be read */

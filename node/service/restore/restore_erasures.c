@@ -260,6 +260,7 @@ void restore_store_erasures(struct task *t, const struct restore_saved *saved)
     e->next = metadata_fsm_topics(saved->metadata)->next;
     e->is_own = uuid_equal(&source->cluster, cluster_uuid(service_cluster(t->service)));
     e->points.source = source;
+    e->points.restored = &saved->point->self;
     e->points.after = e->is_own ? UINT64_MAX : saved->point->self.name.point;
     source->patient = false; /* a later point whose key is missing must not hold up the restore */
     later_points_open(child, &e->points, next_topic);

@@ -1,6 +1,7 @@
 /* What was erased stays erased after a restore. The cluster restores the topic "t" from its own backup, as "copy". Each
  * batch has one record of each key from "0" to "19". */
 #include <inttypes.h>
+#include <stdlib.h>
 
 #include "node/fsm/cluster_features.h"
 #include "node/fsm/metadata/metadata_erasure.h"
@@ -629,6 +630,100 @@ static void a_request_for_a_purged_copy_is_named(void **state)
     assert_true(names_request(request));
 }
 
+static void fail_points_after(uint64_t point, int error)
+{
+    for (size_t i = 0; i < sim_bucket_size(d.world); i++) {
+        struct sim_bucket_object *object = sim_bucket_at(d.world, i);
+        struct object_name name;
+        struct uuid cluster;
+        if (object_name_parse(object->key + strlen(KEY_PREFIX), &cluster, &name) && name.kind == OBJECT_POINT &&
+            name.point > point) {
+            object->get_error = error;
+        }
+    }
+}
+
+/* Only the points after the returned one have the hashes of the key "7". */
+static uint64_t erase_after_point(uint64_t *request)
+{
+    uint64_t before = begin();
+
+    *request = erase("7");
+    await_rounds("t");
+    set_config("bucket.url", "");
+    door_run(&d, 3000);
+    return before;
+}
+
+static void a_request_in_points_that_cannot_be_read_is_named(void **state)
+{
+    static const int errors[] = {ERR_IO, ERR_FORBIDDEN};
+    uint64_t request;
+    uint64_t before = erase_after_point(&request);
+
+    for (size_t i = 0; i < sizeof errors / sizeof *errors; i++) {
+        fail_points_after(before, errors[i]);
+        restore(before);
+        assert_true(names_request(request));
+        assert_int_equal(count("8"), BATCHES);
+        end_restore(RESTORE(CANCEL));
+    }
+}
+
+/* A new cluster takes the place of this one, and gets its bucket. */
+static void replace_cluster(void **state)
+{
+    size_t n = sim_bucket_size(d.world);
+    struct sim_bucket_object *objects = calloc(n, sizeof *objects);
+    uint64_t seed = d.seed + 1;
+
+    assert_non_null(objects);
+    for (size_t i = 0; i < n; i++) {
+        const struct sim_bucket_object *object = sim_bucket_at(d.world, i);
+        objects[i] = (struct sim_bucket_object){strdup(object->key), malloc(object->size + 1), .size = object->size};
+        memcpy(objects[i].data, object->data, object->size);
+    }
+    assert_int_equal(teardown_backup(state), 0);
+    door_defaults(&d);
+    d.seed = seed;
+    door_open(&d, 3);
+    admin = door_connect_admin(&d, 1);
+    for (size_t i = 0; i < n; i++) {
+        sim_bucket_put(d.world, objects[i].key, objects[i].data, objects[i].size);
+        free(objects[i].key);
+        free(objects[i].data);
+    }
+    free(objects);
+}
+
+static void another_cluster_reports_that_it_cannot_read_the_later_points(void **state)
+{
+    uint64_t request;
+    uint64_t before = erase_after_point(&request);
+
+    replace_cluster(state);
+    fail_points_after(before, ERR_IO);
+    restore(before);
+    assert_true(has_finding(FINDING, "unknown later requests", ""));
+    assert_int_equal(count("8"), BATCHES);
+}
+
+static void the_search_for_a_request_waits_while_no_point_can_be_read(void **state)
+{
+    uint64_t request;
+    uint64_t before = erase_after_point(&request);
+
+    fail_points_after(before, ERR_FORBIDDEN);
+    start_restore(before);
+    door_run(&d, 3000);
+    fail_points_after(0, ERR_FORBIDDEN);
+    door_run(&d, 120000);
+    fail_points_after(0, 0);
+    RUN_UNTIL(job()->phase == RESTORE_READY)
+    assert_int_equal(count("7"), 0);
+    assert_false(has_finding(FINDING, "", ""));
+}
+
 /* Whether the request was applied or not, the deleted topic has left its records on the disks. */
 static void a_cancelled_restore_begins_a_round(void **state)
 {
@@ -675,7 +770,7 @@ static void an_older_cluster_version_warns_and_names_the_first_request(void **st
     assert_int_equal(ask_erase(CAIRN__NATIVE__ERASE_ACTION__ERASE_CONFIRM, "copy", "", 0), ERR_VERSION);
 }
 
-int main(void)
+int main(int argc, char **argv)
 {
     const struct CMUnitTest tests[] = {
         TEST(a_waiting_request_is_applied_before_anybody_reads),
@@ -695,10 +790,14 @@ int main(void)
         TEST(a_request_before_the_finish_is_named_until_it_is_repeated),
         TEST(a_dry_run_warns_of_a_request_that_may_be_lost),
         TEST(a_request_for_a_purged_copy_is_named),
+        TEST(a_request_in_points_that_cannot_be_read_is_named),
+        TEST(another_cluster_reports_that_it_cannot_read_the_later_points),
+        TEST(the_search_for_a_request_waits_while_no_point_can_be_read),
         TEST(a_cancelled_restore_begins_a_round),
         cmocka_unit_test_setup_teardown(an_older_cluster_version_warns_and_names_the_first_request, setup_old_version,
                                         teardown_backup),
     };
 
+    cmocka_set_test_filter(argc > 1 ? argv[1] : "*");
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
