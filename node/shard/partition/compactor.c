@@ -178,7 +178,9 @@ static bool awaits_room(struct compactor *c)
     if (wal_cleaner_is_busy(shard->wal) && list_empty(&c->held) && waited_ms < PACED_CLEANER_MS) {
         return true;
     }
-    if (!may_fail || !pass_room_is_overdrawn(shard)) {
+    /* Otherwise it would take one small step after each such wait, and hold up all other passes. */
+    bool has_waited_in_vain = c->step_ms != 0 && waited_ms >= PACED_CLEANER_MS && !MUTANT(ERASE_CRAWLS_WITHOUT_ROOM);
+    if (!may_fail || (!has_waited_in_vain && !pass_room_is_overdrawn(shard))) {
         return false;
     }
     c->status = waited_ms < COMPACTOR_CLEANER_MS ? 0 : ERR_NO_SPACE;

@@ -442,6 +442,45 @@ static void an_erasure_without_room_is_reported_although_the_cleaner_is_busy(voi
     assert_true(has_finding("erasure_blocked", "no room", ""));
 }
 
+/* As if producers took whatever the cleaner frees. It runs after each event, as a condition that never holds. */
+static bool keep_below_97_percent_with_busy_cleaner(void *shard)
+{
+    struct wal_budget *budget = log_space_budget(shard);
+    struct wal_space space;
+
+    wal_space(shard_wal(shard), &space);
+    uint64_t max_bytes = wal_budget_max_bytes(shard_wal(shard)) - space.limit_bytes + (space.used_bytes * 1000 / 968);
+    atomic_store(&budget->max_bytes, max_bytes);
+    atomic_store(&budget->cleaning_until_ms, UINT64_MAX);
+    return false;
+}
+
+static bool runs_pass(void *shard)
+{
+    return shard_partitions(shard)->compactor.pass != NULL;
+}
+
+static void a_pass_that_runs_out_of_room_ends_and_is_reported(void **state)
+{
+    small_logs(seed);
+    d.log_max_bytes *= 4; /* so that one write of the pass cannot make the log full */
+    d.snapshots.segment_bytes = 8 * MIB;
+    start_nodes(3);
+    create_loaded_topic(6);
+    fill_to(60);
+    struct shard *shard = shard_of_node(1, 0);
+    erase_key("7");
+    assert_true(door_until(&d, runs_pass, shard, LIMIT_MS));
+    assert_false(door_until(&d, keep_below_97_percent_with_busy_cleaner, shard, 150000));
+    assert_false(runs_pass(shard));
+    assert_int_equal(shard->stats.compactions_failed, 1);
+    assert_true(has_finding("erasure_blocked", "no room", ""));
+
+    atomic_store(&log_space_budget(shard)->max_bytes, d.log_max_bytes);
+    atomic_store(&log_space_budget(shard)->cleaning_until_ms, 0);
+    IDLE_UNTIL(metadata_fsm_erasure(metadata())->results[0]->disks_ms != 0)
+}
+
 /* Each pass fits alone. What it replaces is spread over all files, and is too little for the cleaner's usual rule. */
 static void erase_in_all_partitions(uint32_t shards)
 {
@@ -620,6 +659,7 @@ int main(int argc, char **argv)
         SCENE(the_passes_of_many_partitions_do_not_outrun_the_cleaner),
         SCENE(an_erasure_waits_instead_of_filling_the_log),
         SCENE(an_erasure_without_room_is_reported_although_the_cleaner_is_busy),
+        SCENE(a_pass_that_runs_out_of_room_ends_and_is_reported),
         SCENE(the_passes_of_an_erasure_wait_for_each_other_and_for_the_cleaner),
         SCENE(the_shards_take_turns_to_erase),
         SCENE(an_erasure_that_does_not_fit_goes_on_when_there_is_room),
