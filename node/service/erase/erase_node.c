@@ -6,6 +6,7 @@
 #include <sys/param.h>
 
 #include "node/fsm/cluster_features.h"
+#include "node/fsm/metadata/metadata_restore_job.h"
 #include "node/fsm/partition/erasure_message.h"
 #include "node/service/erase/erase_internal.h"
 #include "node/shard/erase/erase.h"
@@ -266,6 +267,18 @@ static void free_counts(void *object)
     }
 }
 
+/* The audit topic does not count, because even a new cluster may have it. */
+static bool restores_all_topics(const struct metadata_fsm *m)
+{
+    list_for_each (pos, metadata_fsm_topics(m)) {
+        const struct metadata_topic *topic = list_entry(pos, struct metadata_topic, link);
+        if (!restore_job_has_topic(m, topic) && strcmp(topic->name, METADATA_AUDIT_TOPIC) != 0) {
+            return false;
+        }
+    }
+    return metadata_fsm_restore_job(m) != NULL;
+}
+
 void erase_handle_replicas(struct task *t, void *data)
 {
     const ErasurePeerRequest *request = data;
@@ -279,6 +292,7 @@ void erase_handle_replicas(struct task *t, void *data)
     }
     *progress = (struct erase_progress){
         .op.run = erase_progress_run, .due_index = request->due_index, .replicas = list, .n = request->n_groups};
+    progress->restores_all_topics = restores_all_topics(service_metadata(t->service));
     for (size_t i = 0; i < progress->n; i++) {
         list[i] = &replicas[i];
         cairn__native__erasure_replica__init(list[i]);

@@ -148,6 +148,7 @@ struct erase_progress {
     uint64_t due_index;
     Cairn__Native__ErasureReplica **replicas; /* with their groups set, and readable_since 0 */
     size_t n;
+    bool restores_all_topics; /* so the logs need no room for producers */
 };
 void erase_progress_run(struct shard *shard, struct shard_op *op);
 

@@ -495,6 +495,7 @@ void erase_progress_run(struct shard *shard, struct shard_op *op)
     for (size_t i = 0; i < progress->n; i++) {
         struct partition *p = partition_find(shard, progress->replicas[i]->group);
         if (p != NULL && !p->replica.failed && progress->replicas[i]->readable_since == 0) {
+            p->restores_all_topics = progress->restores_all_topics;
             report_progress(p, progress->due_index, progress->replicas[i]);
         }
     }

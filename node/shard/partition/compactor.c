@@ -171,7 +171,7 @@ static bool awaits_room(struct compactor *c)
     bool may_fail = !is_rewritten(c->partition) && !c->partition->salvages;
     uint64_t waited_ms = env_now_ms(shard->env) - MAX(c->head_ms, may_fail ? c->step_ms : 0);
 
-    if (!c->paced || pass_room_left_bytes(shard) > 0) {
+    if (!c->paced || pass_room_left_bytes(c->partition) > 0) {
         return false;
     }
     pass_room_give_back(shard);
@@ -180,7 +180,7 @@ static bool awaits_room(struct compactor *c)
     }
     /* Otherwise it would take one small step after each such wait, and hold up all other passes. */
     bool has_waited_in_vain = c->step_ms != 0 && waited_ms >= PACED_CLEANER_MS && !MUTANT(ERASE_CRAWLS_WITHOUT_ROOM);
-    if (!may_fail || (!has_waited_in_vain && !pass_room_is_overdrawn(shard))) {
+    if (!may_fail || (!has_waited_in_vain && !pass_room_is_overdrawn(c->partition))) {
         return false;
     }
     c->status = waited_ms < COMPACTOR_CLEANER_MS ? 0 : ERR_NO_SPACE;
@@ -190,7 +190,7 @@ static bool awaits_room(struct compactor *c)
 /* Writes that are under way do not count as used yet. So near the end of its room, a paced pass has only one. */
 static bool is_near_end_of_room(struct compactor *c)
 {
-    return c->paced && pass_room_left_bytes(shard_of(c)) < (uint64_t)(COMPACTOR_WRITES_MAX + 1) * COMPACTOR_STEP_BYTES;
+    return c->paced && pass_room_left_bytes(c->partition) < (uint64_t)(COMPACTOR_WRITES_MAX + 1) * COMPACTOR_STEP_BYTES;
 }
 
 static bool may_step(struct compactor *c)
@@ -222,7 +222,7 @@ static uint32_t read_bytes(struct compactor *c)
     if (!c->paced || compaction_pass_learns(c->pass)) {
         return COMPACTOR_STEP_BYTES;
     }
-    uint64_t bytes = yields(c) ? 0 : MIN(pass_room_left_bytes(shard_of(c)), COMPACTOR_STEP_BYTES);
+    uint64_t bytes = yields(c) ? 0 : MIN(pass_room_left_bytes(c->partition), COMPACTOR_STEP_BYTES);
     return (uint32_t)MAX(bytes, PACED_STEP_BYTES);
 }
 

@@ -13,11 +13,16 @@ static bool is_full(const struct wal_space *space)
     return space->used_bytes > space->limit_bytes;
 }
 
-/* The rest is for producers and for the cleaners, whose part matters only in a log of few files. */
-static uint64_t level_bytes(const struct shard *shard, const struct wal_space *space)
+/* The rest is for producers and for the cleaners, whose part matters only in a log of few files. But the import of a
+ * restore may itself fill the log up to that level, and nobody can read or write until the pass has run. */
+static uint64_t level_bytes(const struct partition *p, const struct wal_space *space)
 {
+    if (follow_state_of(p->fsm)->frozen && (p->restores_all_topics || MUTANT(RESTORED_PASS_TAKES_PRODUCERS_ROOM)) &&
+        !MUTANT(RESTORED_PASS_LACKS_ROOM)) {
+        return space->limit_bytes;
+    }
     uint64_t percent_bytes = space->limit_bytes / 100;
-    uint64_t bytes = space->limit_bytes - MIN(space->limit_bytes, wal_cleaners_room_bytes(shard->wal));
+    uint64_t bytes = space->limit_bytes - MIN(space->limit_bytes, wal_cleaners_room_bytes(p->replica.shard->wal));
 
     return MAX(MIN(bytes, percent_bytes * WAL_LEVEL_AGAIN), percent_bytes * WAL_LEVEL_COPY);
 }
@@ -29,7 +34,7 @@ static uint64_t ceiling_bytes(const struct partition *p, const struct wal_space 
     if (is_full(space) || MUTANT(ERASE_TAKES_PRODUCERS_ROOM)) {
         return space->limit_bytes + space->kept_bytes;
     }
-    return level_bytes(p->replica.shard, space) + (compactor_spare_bytes(p) > 0 ? space->kept_bytes : 0);
+    return level_bytes(p, space) + (compactor_spare_bytes(p) > 0 ? space->kept_bytes : 0);
 }
 
 uint64_t pass_room_bytes(const struct partition *p)
@@ -73,25 +78,25 @@ bool pass_room_is_shared(const struct partition *p, int64_t end)
     return space.used_bytes + bytes > space.limit_bytes / 100 * WAL_LEVEL_CLEAN;
 }
 
-uint64_t pass_room_left_bytes(const struct shard *shard)
+uint64_t pass_room_left_bytes(const struct partition *p)
 {
     struct wal_space space;
 
-    wal_space(shard->wal, &space);
-    uint64_t ceiling = level_bytes(shard, &space);
+    wal_space(p->replica.shard->wal, &space);
+    uint64_t ceiling = level_bytes(p, &space);
     if (is_full(&space) || MUTANT(ERASE_TAKES_PRODUCERS_ROOM)) {
         return UINT64_MAX;
     }
     return ceiling - MIN(ceiling, space.used_bytes);
 }
 
-bool pass_room_is_overdrawn(const struct shard *shard)
+bool pass_room_is_overdrawn(const struct partition *p)
 {
     struct wal_space space;
 
-    wal_space(shard->wal, &space);
-    return pass_room_left_bytes(shard) == 0 &&
-           space.used_bytes >= level_bytes(shard, &space) + (space.limit_bytes / 100 * OVERDRAWN_PERCENT);
+    wal_space(p->replica.shard->wal, &space);
+    return pass_room_left_bytes(p) == 0 &&
+           space.used_bytes >= level_bytes(p, &space) + (space.limit_bytes / 100 * OVERDRAWN_PERCENT);
 }
 
 void pass_room_give_back(struct shard *shard)

@@ -743,6 +743,54 @@ static void a_cancelled_restore_begins_a_round(void **state)
     }
 }
 
+/* ---- room for the pass ---- */
+
+static int setup_small_logs(void **state)
+{
+    door_defaults(&d);
+    d.log_max_bytes = 16 << 20;
+    d.log_file_bytes = 512 << 10;
+    d.log_reserve_bytes = 1 << 20;
+    d.snapshots = (struct group_snapshot_limits){.min_bytes = 16 << 10, .state_percent = 50, .segment_bytes = 4 << 20};
+    door_open(&d, 3);
+    assert_int_equal(door_create_topic(&d, "t", 4, 3, &topic), 0);
+    admin = door_connect_admin(&d, 1);
+    return 0;
+}
+
+/* The import fills 77 % of the logs, and the pass of each partition needs another 19 %. */
+static void the_pass_gets_the_whole_log_unless_another_topic_has_producers(void **state)
+{
+    struct uuid other;
+
+    set_config("erase.deadline.ms", "2592000000");
+    for (uint32_t partition = 0; partition < 4; partition++) {
+        struct door_conn *c = door_connect(&d, door_leader(&d, &topic, partition));
+        for (int i = 0; i < 29; i++) {
+            assert_int_equal(door_produce(c, &topic, partition, 100000), 0);
+        }
+        door_disconnect(c);
+        write_records(&topic, partition, 20);
+    }
+    (void)begin();
+    (void)erase("7");
+    uint64_t point = take_point();
+    set_config("bucket.url", "");
+    assert_int_equal(door_purge_topic(&d, "t"), 0);
+    assert_int_equal(door_create_topic(&d, "other", 1, 3, &other), 0);
+    door_run(&d, 20000);
+
+    start_restore(point);
+    door_run(&d, 60000);
+    assert_int_equal(job()->phase, RESTORE_COPYING);
+    write_records(&other, 0, 20);
+
+    assert_int_equal(door_purge_topic(&d, "other"), 0);
+    RUN_UNTIL(job()->phase == RESTORE_READY)
+    assert_int_equal(count("7"), 0);
+    assert_int_equal(count("8"), BATCHES + 1);
+}
+
 static int setup_old_version(void **state)
 {
     door_defaults(&d);
@@ -794,6 +842,8 @@ int main(int argc, char **argv)
         TEST(another_cluster_reports_that_it_cannot_read_the_later_points),
         TEST(the_search_for_a_request_waits_while_no_point_can_be_read),
         TEST(a_cancelled_restore_begins_a_round),
+        cmocka_unit_test_setup_teardown(the_pass_gets_the_whole_log_unless_another_topic_has_producers,
+                                        setup_small_logs, teardown_backup),
         cmocka_unit_test_setup_teardown(an_older_cluster_version_warns_and_names_the_first_request, setup_old_version,
                                         teardown_backup),
     };
