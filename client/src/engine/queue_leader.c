@@ -486,7 +486,8 @@ static void tick_job(struct job *job)
     if (queue_job_has_stored_lock(job)) {
         follow_leader(job);
     }
-    if (job->is_overdue && job->outcome == JOB_ACCEPT) {
+    /* A job whose result is refused needs further fetches, because only other jobs can show that it must fail. */
+    if (job->is_overdue && job->outcome == JOB_ACCEPT && (job->results_refused == 0 || MUTANT(REFUSAL_STOPS_FETCHES))) {
         job->node->has_late_accept = true;
     }
     if (job->state == JOB_ENDED || job->state == JOB_ANNOUNCED || needs_renewal(job)) {

@@ -723,6 +723,31 @@ static void only_a_job_with_all_its_results_disproves_an_outage(void **state)
     assert_int_equal(worker_state(&workers[0]), CAIRN_WORKER_RESULTS_FAILING);
 }
 
+static void write_one_more_record(void)
+{
+    ledger.expected = ++ledger.offsets;
+    write_records(&topic, 0, 1);
+}
+
+static void an_overdue_job_with_a_missing_topic_does_not_stop_the_fetches(void **state)
+{
+    create_backlog(1, 3, 0);
+    send_results(3, 10);
+    ledger.payments[0][0].is_misrouted = true;
+    write_one_more_record();
+    worker_start(&workers[0]);
+    worker_set_max_hold(&workers[0], 3000);
+    run_until_set(&ledger.payments[0][0].paid);
+    door_run(&d, 5000);
+    assert_reported(ERR_TIMEOUT, "its result is still not written after max_hold_ms");
+    write_records(&topic, 0, 2); /* only the second one has another key */
+    ledger.expected = ledger.offsets = 3;
+    door_run(&d, 1000);
+    assert_true(ledger.payments[0][2].paid);
+    finish_partition();
+    assert_int_equal(ledger.payments[0][0].calls, ATTEMPTS);
+}
+
 static void results_outlast_an_outage_of_the_cluster(void **state)
 {
     create_backlog(1, 3, 10);
@@ -802,8 +827,7 @@ static void idle_workers_with_short_locks_begin_each_job_at_once(void **state)
     finish_within(LIMIT_MS);
     for (uint32_t i = 0; i < KEYS; i++) {
         door_run(&d, 1000 + (43 * i));
-        ledger.expected = ++ledger.offsets;
-        write_records(&topic, 0, 1);
+        write_one_more_record();
         door_run(&d, 50);
         assert_int_equal(ledger.payments[0][KEYS + i].calls, 1);
     }
@@ -925,6 +949,7 @@ int main(int argc, char **argv)
         TEST(a_right_that_is_revoked_uses_no_attempts),
         TEST(a_missing_topic_fails_only_the_jobs_that_name_it),
         TEST(only_a_job_with_all_its_results_disproves_an_outage),
+        TEST(an_overdue_job_with_a_missing_topic_does_not_stop_the_fetches),
         TEST(results_outlast_an_outage_of_the_cluster),
         TEST(an_invalid_result_rejects_only_its_own_job),
         TEST(only_invalid_results_slow_the_worker_down),
