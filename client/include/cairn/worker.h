@@ -114,10 +114,11 @@ CAIRN_API int cairn_worker_dispatch(struct cairn_worker *worker);
  * as its reason, or a release if the group has no dead-letter topic. After 100 such jobs in a row, only one job begins
  * each second, until one succeeds.
  *
- * If the topic is missing or forbidden, the job waits and counts against the concurrency. Once a later job has written
- * all its results to other topics, the acceptance becomes a release. For a topic that this worker has never written to,
- * an earlier job is enough, for up to 10 new records in a row (or the concurrency, if that is more). While waiting jobs
- * fill the concurrency, one more job begins after 1 s, and further ones after pauses that double from 10 s to 320 s.
+ * If the topic refuses results (it is missing, forbidden, read-only or a full schedule topic), the job waits and counts
+ * against the concurrency. Once a later job has written all its results to other topics, the acceptance becomes a
+ * release. For a topic that this worker has never written to, an earlier job is enough, for up to 10 new records in a
+ * row (or the concurrency, if that is more). While waiting jobs fill the concurrency, one more job begins after 1 s,
+ * and further ones after pauses that double from 10 s to 320 s.
  *
  * When an outage begins, the running jobs and those that begin within 100 ms wait for their results. With fast
  * handlers, these are many more than the concurrency. They are repeated only if the worker ends first, or if another

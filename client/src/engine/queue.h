@@ -56,7 +56,7 @@ struct job {
     int reported_error;         /* the last cause for which the program heard that they wait */
     uint32_t instead_of_accept; /* after a result was lost; otherwise JOB_OPEN */
     uint32_t outcome; /* the type of its last acknowledgement; JOB_OPEN until the program ends it */
-    uint32_t results_refused; /* of @results, those whose topic is missing or forbidden */
+    uint32_t results_refused; /* of @results, those that their topic has refused */
     bool has_written_result;
     bool has_invalid_result;
     bool lock_lost;
@@ -109,7 +109,7 @@ struct queue_results {
     uint64_t latency_ns;      /* until a result is durable, as a moving average; 0: none was written yet */
     struct cairn_error cause; /* of the latest one that is failing */
     uint64_t invalid_jobs;    /* in a row that had an invalid result */
-    /* about topics that are missing or forbidden */
+    /* about topics that refuse results */
     struct written_topic *topics; /* those that have taken a result, by name */
     uint32_t refused_jobs;        /* that wait with such a result */
     uint32_t refused_first_jobs;  /* of these, first attempts */

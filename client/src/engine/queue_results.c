@@ -4,9 +4,10 @@
  * may pass. They also go on after the job's lock has ended, because only a written result shows that the outage is
  * over, and the job's acceptance then still counts. While a result is failing or overdue, no other job begins.
  *
- * A topic that is missing or forbidden is an exception. It may concern all jobs, or only one whose record names it, and
- * only other jobs can show which. So such a job waits and counts against the concurrency, and others still begin. If
- * waiting jobs fill the concurrency, one more begins after each pause, as a probe.
+ * A topic that refuses results (it is missing, forbidden, read-only or a full schedule) is an exception. It may concern
+ * all jobs, or only one whose record names it, and only other jobs can show which. So such a job waits and counts
+ * against the concurrency, and others still begin. If waiting jobs fill the concurrency, one more begins after each
+ * pause, as a probe.
  *
  * At each such refusal, blame_job() decides whether the job's attempt fails or the job waits. A job has succeeded if it
  * has ended with all its results written. The attempt fails in two cases:
@@ -52,7 +53,7 @@ struct job_result {
     size_t size_bytes;
     bool is_waiting;   /* to be sent again; otherwise the producer has it */
     bool is_failing;   /* it has failed or is overdue, and stops the worker until it is written */
-    bool is_refused;   /* its topic was missing or forbidden */
+    bool is_refused;   /* by its topic: see concerns_one_topic() */
     bool goes_alone;   /* in a batch of its own */
     bool is_withdrawn; /* the program was told that its topic is missing. It only waits for that, and is never sent */
     int32_t partition; /* of its last batch; -1: it was in none */
@@ -66,9 +67,15 @@ static bool concerns_one_record(int error)
            error == ERR_INVALID_TIMESTAMP || error == ERR_REPEATED;
 }
 
+/* Of the other errors. If a refusal concerns all topics after all, no job succeeds, so all of them wait. */
 static bool concerns_one_topic(int error)
 {
-    return error == ERR_UNKNOWN_TOPIC || error == ERR_TOPIC_FORBIDDEN || error == ERR_FORBIDDEN;
+    if (error == ERR_UNKNOWN_TOPIC || error == ERR_TOPIC_FORBIDDEN) {
+        return true;
+    }
+    bool is_refusal = error == ERR_QUEUE_FULL || (!err_retriable(error) && error != ERR_AUTHENTICATION);
+
+    return is_refusal && !MUTANT(ONE_TOPIC_STOPS_WORKER);
 }
 
 /* ---- the topics that have taken results -------------------------------------------------------------------------- */

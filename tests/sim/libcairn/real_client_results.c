@@ -1,6 +1,7 @@
 #include "tests/sim/libcairn/real_client_results.h"
 
 #include <assert.h>
+#include <string.h>
 
 #include "client/src/engine/producer.h"
 #include "client/src/engine/queue.h"
@@ -14,9 +15,10 @@ static uint64_t now_ns(struct producer_host *host)
 static void delivered(struct producer_host *host, struct batch *b)
 {
     struct real_results *r = container_of(host, struct real_results, host);
-    int code = b->status != 0 ? b->status : r->refusal;
+    bool applies = r->refusing_topic == NULL || strcmp(r->refusing_topic, b->partition->topic->name) == 0;
+    int code = b->status == 0 && applies ? r->refusal : b->status;
 
-    r->is_refused = b->status == 0 && r->refusal != 0;
+    r->is_refused = code != b->status;
     engine_queue_results_delivered(&(struct cairn_delivery){.code = code,
                                                             .text = err_text(code),
                                                             .partition = (int32_t)b->partition->partition,

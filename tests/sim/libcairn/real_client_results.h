@@ -15,6 +15,8 @@ struct real_results {
     struct producer *producer;
     int refusal;     /* not 0: the worker gets this error for the results that were written */
     bool is_refused; /* the last delivery has had it */
+
+    const char *refusing_topic; /* not NULL: @refusal applies only to this one */
 };
 
 void real_results_open(struct real_results *r, struct real_driver *driver, struct engine_queue *queue);

@@ -748,6 +748,30 @@ static void an_overdue_job_with_a_missing_topic_does_not_stop_the_fetches(void *
     assert_int_equal(ledger.payments[0][0].calls, ATTEMPTS);
 }
 
+static void a_topic_that_refuses_results_fails_only_the_jobs_that_name_it(void **state)
+{
+    static const int refusals[] = {ERR_READ_ONLY, ERR_QUEUE_FULL, ERR_INVALID_TOPIC, ERR_REFUSED, ERR_FORBIDDEN};
+    struct uuid refusing;
+
+    create_backlog(1, 3, 1);
+    send_results(3, 10);
+    ledger.refusing_topic = "missing";
+    assert_int_equal(door_create_topic(&d, ledger.refusing_topic, 1, 3, &refusing), 0);
+    worker_start(&workers[0]);
+    finish_partition();
+    for (size_t i = 0; i < sizeof refusals / sizeof refusals[0]; i++) {
+        ledger.refusal = refusals[i];
+        ledger.payments[0][ledger.offsets].is_misrouted = true;
+        write_one_more_record();
+        door_run(&d, 1000);
+        write_one_more_record();
+        finish_within(2000);
+        finish_partition();
+        assert_reported(refusals[i], "so it is released");
+        assert_int_equal(worker_stat(&workers[0], CAIRN_WORKER_RELEASED_TOTAL), (i + 1) * ATTEMPTS);
+    }
+}
+
 static void results_outlast_an_outage_of_the_cluster(void **state)
 {
     create_backlog(1, 3, 10);
@@ -950,6 +974,7 @@ int main(int argc, char **argv)
         TEST(a_missing_topic_fails_only_the_jobs_that_name_it),
         TEST(only_a_job_with_all_its_results_disproves_an_outage),
         TEST(an_overdue_job_with_a_missing_topic_does_not_stop_the_fetches),
+        TEST(a_topic_that_refuses_results_fails_only_the_jobs_that_name_it),
         TEST(results_outlast_an_outage_of_the_cluster),
         TEST(an_invalid_result_rejects_only_its_own_job),
         TEST(only_invalid_results_slow_the_worker_down),
