@@ -45,7 +45,7 @@ struct job {
     struct list link; /* in the queue's list for @state */
     uint64_t since_ns; /* in @state */
     uint64_t fetched_ns;
-    uint64_t renewed_ns; /* its lock began or was renewed at this time, or later */
+    uint64_t renewed_ns; /* its lock's age counts from this time */
     uint64_t begun_ns;
     size_t size_bytes;
     uint32_t isolation; /* not 0: at most so many jobs may run together with it, itself included */
@@ -83,6 +83,7 @@ struct queue_node {
     bool has_late_accept; /* of an overdue job. A fetch could get its record before the acceptance counts */
     uint64_t conn_serial; /* of the connection that its locks depend on; 0: there is none */
     uint64_t fetch_ns;    /* when the fetch under way began, or when the next one may */
+    uint64_t stalled_ns;  /* by how much the ticks were late in all, since the fetch under way began */
     uint64_t ack_ns;      /* when @acking began */
     struct engine_call *fetching;
     struct engine_call *acking;

@@ -3,6 +3,7 @@
 #include <assert.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include "client/src/engine/queue_internal.h"
 #include "proto/base/mutant.h"
@@ -323,6 +324,21 @@ static bool is_new_attempt(struct job *job)
     return queue_overdue_jobs(job->queue) <= job->queue->concurrency / 2 && !MUTANT(HUNG_JOB_NOT_RETRIED);
 }
 
+/* Of the response to the node's fetch. It may have waited while the process was stopped, which makes ticks late. The
+ * start of the fetch would not do: with short locks and a slow leader, no job would ever begin. */
+static uint64_t earliest_arrival_ns(const struct queue_node *node)
+{
+    const struct engine_queue *q = node->queue;
+
+    if (MUTANT(LOCK_AGE_INCLUDES_FETCH)) {
+        return node->fetch_ns;
+    }
+    if (MUTANT(LOCK_AGE_OMITS_STALL)) {
+        return q->now_ns;
+    }
+    return MIN(q->now_ns, q->tick_ns) - node->stalled_ns;
+}
+
 /* If the record comes again while the program works on it or has finished it, the existing job gets the new lock. */
 void queue_job_receive(struct queue_node *node, const struct meta_topic *topic,
                        const Cairn__Native__QueuePartitionResult *result, size_t n, const struct record *record)
@@ -364,6 +380,6 @@ void queue_job_receive(struct queue_node *node, const struct meta_topic *topic,
     job->ack.lock = result->lock;
     job->ack.epoch = result->epoch;
     job->lock_lost = false;
-    /* The response may have waited while the process was stopped. Only a stored lock can be returned at no cost. */
-    job->renewed_ns = queue_job_has_stored_lock(job) ? node->fetch_ns : q->now_ns;
+    /* Only a stored lock can be returned at no cost. */
+    job->renewed_ns = queue_job_has_stored_lock(job) ? earliest_arrival_ns(node) : q->now_ns;
 }

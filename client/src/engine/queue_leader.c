@@ -312,15 +312,6 @@ static struct engine_call *ask(struct queue_node *node, Cairn__Native__QueueFetc
     return call;
 }
 
-/* A lock's age counts from the start of its fetch, so a long wait would leave no time to begin the job. */
-static uint32_t fetch_wait_ms(const struct engine_queue *q)
-{
-    if (q->lock_ns == 0 || MUTANT(FETCH_OUTLASTS_LOCK)) {
-        return WAIT_MS;
-    }
-    return (uint32_t)MIN(WAIT_MS, q->lock_ns / NS_PER_MS / 3);
-}
-
 static void fetch(struct queue_node *node, uint32_t max_records)
 {
     struct engine_queue *q = node->queue;
@@ -336,7 +327,7 @@ static void fetch(struct queue_node *node, uint32_t max_records)
         }
         add_partition(m, part->topic->id, part->partition);
         m->max_records = max_records;
-        m->max_wait_ms = fetch_wait_ms(q);
+        m->max_wait_ms = WAIT_MS;
         if (n == 0 || topics[n - 1] != part->topic) {
             topics[n++] = meta_topic_acquire(q->engine, part->topic->name);
         }
@@ -345,6 +336,7 @@ static void fetch(struct queue_node *node, uint32_t max_records)
     node->asked.count = n;
     node->fetching = ask(node, m);
     node->fetch_ns = q->now_ns;
+    node->stalled_ns = 0;
     if (node->fetching == NULL) {
         forget_asked(node);
     }
@@ -515,6 +507,9 @@ void queue_leaders_tick(struct engine_queue *q)
     }
     for (struct queue_node *node = q->nodes; node != NULL; node = node->next) {
         node->has_late_accept = false;
+        if (node->fetching != NULL) {
+            node->stalled_ns += q->now_ns - q->tick_ns;
+        }
     }
     HASH_ITER (hh, q->jobs, job, next) {
         tick_job(job);

@@ -824,6 +824,35 @@ static void only_invalid_results_slow_the_worker_down(void **state)
     finish_within(20000);
 }
 
+static void jobs_begin_although_a_fetch_takes_longer_than_their_locks(void **state)
+{
+    set_config("group.g.share.record.lock.duration.ms", "100");
+    create_backlog(1, 3, 0);
+    write_one_more_record();
+    sim_net_slow(d.world, d.nodes[door_leader(&d, &topic, 0) - 1].machine, workers[0].machine, 150 * SIM_MS);
+    worker_start(&workers[0]);
+    finish_within(10000);
+    assert_int_equal(ledger.payments[0][0].attempt, 1);
+}
+
+static void a_worker_that_is_stopped_during_a_fetch_begins_no_expired_job(void **state)
+{
+    set_config("group.g.share.record.lock.duration.ms", "1000");
+    create_backlog(1, 3, 1);
+    ledger.attempts_may_be_lost = true;
+    worker_start(&workers[0]);
+    finish_partition();
+    sim_node_pause(workers[0].machine);
+    write_one_more_record();
+    door_run(&d, 100);
+    assert_int_equal(leader_queue()->counts[QUEUE_LOCKED], 1);
+    worker_start(&workers[1]);
+    finish_partition();
+    sim_node_resume(workers[0].machine);
+    door_run(&d, 2000);
+    assert_int_equal(ledger.payments[0][KEYS].calls, 1);
+}
+
 static void a_frozen_worker_begins_no_job_that_it_has_prefetched(void **state)
 {
     set_config("group.g.share.record.lock.duration.ms", "3000");
@@ -979,6 +1008,8 @@ int main(int argc, char **argv)
         TEST(an_invalid_result_rejects_only_its_own_job),
         TEST(only_invalid_results_slow_the_worker_down),
         TEST(idle_workers_with_short_locks_begin_each_job_at_once),
+        TEST(jobs_begin_although_a_fetch_takes_longer_than_their_locks),
+        TEST(a_worker_that_is_stopped_during_a_fetch_begins_no_expired_job),
         TEST(a_frozen_worker_begins_no_job_that_it_has_prefetched),
         TEST(a_slow_job_is_reported_and_runs_only_once),
         TEST(a_job_that_hangs_is_reported_and_called_again),
