@@ -399,11 +399,6 @@ static void open_producer(struct engine *engine, void *opening)
     }
     struct producer *producer = o->worker->producer->engine;
     producer->next_epoch_wanted = false;
-    /* A result that timed out would be sent again, and could then be written twice. */
-    if (options_get(o->options, "delivery_timeout_ms") == NULL) {
-        producer->config.accum.delivery_timeout_ms = UINT32_MAX;
-        producer->accum.config.delivery_timeout_ms = UINT32_MAX;
-    }
     o->worker->producer->send_record = send_result;
     o->worker->queue->engine.results.producer = producer;
 }

@@ -75,17 +75,19 @@ class Service(contextlib.ExitStack):
 
 def lacks_the_right_to_write(cluster, service):
     service.send(30)
-    service.start("max_hold_ms", "3000", "retry_overdue", "true")
+    copy = service.start()
     service.await_report("run: ", "it waits until", "send to receipts", "not authorized")
     missing = [line.split("  #")[0] for line in cluster.cairn("acl missing").splitlines()]
     check(missing == ["cairn acl allow shop --write topic:receipts"], f"acl missing prints {missing}")
-    service.await_report("its result is still not written")
     check(len(service.charges()) <= CONCURRENCY + PROBES, f"these were charged without receipts: {service.charges()}")
     cluster.cairn(missing[0].removeprefix("cairn "))
     check(service.repeats() == 0, f"the missing right has repeated charges: {service.charges()}")
+    copy.terminate()
+    check(copy.wait(LIMIT_S) == 0, "the service has not stopped cleanly")
 
 
 def single_jobs_fail(cluster, service):
+    service.start("max_hold_ms", "3000", "retry_overdue", "true")
     cluster.cairn("produce payments --key-delimiter :", stdin="a:large\nb:hang\nc:forget")
     service.send(30)
     service.await_report("offset 30", "rejected", "send to receipts")

@@ -80,8 +80,8 @@ struct cairn_worker;
  *     retry_overdue false    true: call @handle for these attempts, unless overdue jobs use more than half of the
  *                            concurrency. The first call that accepts the record lets its key go on, so the other
  *                            calls may still run beside the key's next records.
- * The options of a producer, except transactional_id and callbacks, apply to cairn_job_send. By default, results have
- * no delivery_timeout_ms.
+ * The options of a producer, except transactional_id and callbacks, apply to cairn_job_send. Its delivery_timeout_ms
+ * limits each try to write a result.
  *
  * A program that the handler starts inherits the blocked signals, and would ignore SIGTERM. Pass these attributes to
  * posix_spawn, where "none" comes from sigemptyset. After fork(), call sigprocmask(SIG_SETMASK, &none, NULL) instead.
@@ -120,9 +120,13 @@ CAIRN_API int cairn_worker_dispatch(struct cairn_worker *worker);
  * row (or the concurrency, if that is more). While waiting jobs fill the concurrency, one more job begins after 1 s,
  * and further ones after pauses that double from 10 s to 320 s.
  *
+ * A result is tried again only while the job's lock is valid, and may then be written twice. Once the lock has ended,
+ * the result is dropped and the attempt fails. The first try, and one that is already under way, can still be written
+ * after that, and so after the results of the key's later records.
+ *
  * When an outage begins, the running jobs and those that begin within 100 ms wait for their results. With fast
- * handlers, these are many more than the concurrency. They are repeated only if the worker ends first, or if another
- * worker gets them after max_hold_ms.
+ * handlers, these are many more than the concurrency. They are repeated only if the worker ends first, or if their
+ * locks end, as they do after max_hold_ms. The worker then begins jobs again.
  *
  * After an error, the result is not sent. CAIRN_ERR_INVALID (also if the job is from cairn_queue_take) and
  * CAIRN_ERR_TOO_BIG concern only this result. With CAIRN_ERR_BUFFER_FULL, CAIRN_ERR_NOMEM and CAIRN_ERR_UNKNOWN_TOPIC,

@@ -1,8 +1,8 @@
 /* The results of a worker's jobs, from cairn_job_send() until they are durable.
  *
  * The work of a job cannot be undone, so its results are kept and sent again for as long as the cause of their failure
- * may pass. They also go on after the job's lock has ended, because only a written result shows that the outage is
- * over, and the job's acceptance then still counts. While a result is failing or overdue, no other job begins.
+ * may pass, and the job's lock is held. Without the lock, they could follow the results of the key's later records,
+ * which another worker may have run. While a result is failing or overdue, no other job begins.
  *
  * A topic that refuses results (it is missing, forbidden, read-only or a full schedule) is an exception. It may concern
  * all jobs, or only one whose record names it, and only other jobs can show which. So such a job waits and counts
@@ -441,12 +441,32 @@ static int append(struct producer *producer, const struct job_result *result)
     return rv;
 }
 
+/* The producer has none of them. May free @job. */
+static void give_up_results(struct job *job)
+{
+    queue_results_drop(job, false);
+    job->reported_error = 0;
+    if (job->state == JOB_RUNNING) {
+        engine_queue_result_lost(job, ERR_RECORD_NOT_HELD, "the job's lock ended before it was written");
+        return;
+    }
+    queue_report(job, ERR_RECORD_NOT_HELD, "its result is not sent again, because its lock has ended");
+    queue_job_settle(job, ERR_RECORD_NOT_HELD);
+}
+
 /* In their order, and only when the producer has none of them. */
 static void send_again(struct job *job)
 {
     struct engine_queue *q = job->queue;
 
     if (job->results_waiting == 0 || job->results_waiting < job->results || q->now_ns < job->retry_ns) {
+        return;
+    }
+    if ((job->lock_lost || !queue_flow_lock_is_valid(job)) && !MUTANT(RESULT_OUTLIVES_LOCK)) {
+        /* Otherwise a renewal will tell: the lock outlasts an outage of the whole cluster. */
+        if (job->lock_lost || job->is_overdue) {
+            give_up_results(job);
+        }
         return;
     }
     list_for_each_safe (pos, &job->kept) {

@@ -585,11 +585,11 @@ static void no_lock_is_stored_before_the_upgrade_is_finalized(void **state)
 
 /* ---- results, pauses and jobs that hang -------------------------------------------------------------------------- */
 
+static struct uuid results;
+
 /* Returns the node that leads the topic for results. */
 static unsigned send_results(uint32_t replicas, uint32_t size_bytes)
 {
-    struct uuid results;
-
     assert_int_equal(door_create_topic(&d, "r", 1, replicas, &results), 0);
     set_topic_config("r", "max.message.bytes", "2000");
     for (uint32_t i = 0; i < PARTITIONS * OFFSETS_MAX; i++) {
@@ -623,7 +623,6 @@ static void results_without_a_leader_stop_the_worker_for_longer_than_its_locks(v
     create_backlog(PARTITIONS, 3, 10); /* with more keys than the bound on jobs */
     unsigned leader = send_results(1, 10);
     worker_start(&workers[0]);
-    worker_set_max_hold(&workers[0], 20000);
     run_until_set(&ledger.payments[0][30].running);
     int64_t written = worker_stat(&workers[0], CAIRN_WORKER_ACCEPTED_TOTAL);
 
@@ -770,6 +769,61 @@ static void a_topic_that_refuses_results_fails_only_the_jobs_that_name_it(void *
         assert_reported(refusals[i], "so it is released");
         assert_int_equal(worker_stat(&workers[0], CAIRN_WORKER_RELEASED_TOTAL), (i + 1) * ATTEMPTS);
     }
+}
+
+static void allow_repeats(void)
+{
+    ledger.attempts_may_be_lost = true;
+    for (uint32_t offset = 0; offset < ledger.offsets; offset++) {
+        ledger.payments[0][offset].may_repeat = true;
+    }
+}
+
+static void a_worker_that_was_cut_off_writes_no_stale_result(void **state)
+{
+    create_backlog(1, 3, 8);
+    send_results(3, 10);
+    worker_start(&workers[0]);
+    run_until_set(&ledger.payments[0][30].running);
+    sim_net_partition(d.world, UINT64_C(1) << sim_node_id(workers[0].machine));
+    for (unsigned i = 0; i < d.n; i++) {
+        sim_net_reset(d.world, workers[0].machine, d.nodes[i].machine);
+    }
+    door_run(&d, 1000);
+    assert_true(worker_stat(&workers[0], CAIRN_WORKER_WRITING_JOBS) > 0);
+    allow_repeats();
+    worker_start(&workers[1]);
+    finish_partition();
+    door_run(&d, 40000);
+    int64_t written = partition_fsm_high_watermark(leader_partition(&results)->fsm);
+
+    sim_net_heal(d.world);
+    door_run(&d, 20000);
+    assert_int_equal(partition_fsm_high_watermark(leader_partition(&results)->fsm), written);
+    assert_reported(ERR_RECORD_NOT_HELD, "may be repeated");
+    assert_int_equal(worker_state(&workers[0]), CAIRN_WORKER_TAKING);
+}
+
+static void results_are_dropped_after_max_hold(void **state)
+{
+    set_config("group.g.share.record.lock.duration.ms", "5000");
+    create_backlog(1, 3, 10);
+    unsigned leader = send_results(1, 10);
+    worker_start(&workers[0]);
+    worker_set_max_hold(&workers[0], 20000);
+    run_until_set(&ledger.payments[0][30].running);
+    uint32_t calls = ledger.calls;
+
+    sim_node_kill(d.nodes[leader - 1].machine, SIM_END_KILL);
+    door_run(&d, 15000);
+    allow_repeats();
+    door_run(&d, 30000);
+    assert_in_range(ledger.calls - calls, CONCURRENCY, 3 * CONCURRENCY);
+    allow_repeats();
+    door_start(&d, leader);
+    finish_partition();
+    assert_true(partition_fsm_high_watermark(leader_partition(&results)->fsm) >= ledger.expected);
+    assert_int_equal(worker_stat(&workers[0], CAIRN_WORKER_ACCEPTED_TOTAL), ledger.expected);
 }
 
 static void results_outlast_an_outage_of_the_cluster(void **state)
@@ -1004,6 +1058,8 @@ int main(int argc, char **argv)
         TEST(only_a_job_with_all_its_results_disproves_an_outage),
         TEST(an_overdue_job_with_a_missing_topic_does_not_stop_the_fetches),
         TEST(a_topic_that_refuses_results_fails_only_the_jobs_that_name_it),
+        TEST(a_worker_that_was_cut_off_writes_no_stale_result),
+        TEST(results_are_dropped_after_max_hold),
         TEST(results_outlast_an_outage_of_the_cluster),
         TEST(an_invalid_result_rejects_only_its_own_job),
         TEST(only_invalid_results_slow_the_worker_down),
