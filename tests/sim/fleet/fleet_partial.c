@@ -270,8 +270,11 @@ static bool names_victim(struct partial *p, struct fleet_node *n)
         bool is_allowed = p->scene->note != NULL && strcmp(f->code, p->scene->note) == 0 && f->severity == CHECK_NOTE;
         /* Where all nodes are slow, the changes that the operators of a mix make do arrive late. */
         bool is_late = p->fleet->params->mixed && p->scene->stops_writes && strcmp(f->code, "metadata_behind") == 0;
-        if ((p->scene->finding == NULL && !is_allowed && !(is_late && name == NULL)) ||
-            (name != NULL && strtoul(name + strlen("node "), NULL, 10) != p->victim->i + 1)) {
+        uint64_t named = name != NULL ? strtoul(name + strlen("node "), NULL, 10) - 1 : p->victim->i;
+        bool names_other = named != p->victim->i;
+        if (names_other && p->scene->starves_others && named < p->fleet->n && (is_late || p->is_starved[named])) {
+            p->is_starved[named] = true;
+        } else if ((p->scene->finding == NULL && !is_allowed && !(is_late && name == NULL)) || names_other) {
             oracle_violation(p->fleet->oracle, "%s: node %u blames the wrong node: %s", p->scene->name, n->i + 1,
                              f->text);
         }
@@ -309,7 +312,7 @@ static bool check_blame(struct partial *p)
         if (cluster == NULL) {
             continue;
         }
-        if ((n != p->victim || (p->scene->finding == NULL && !p->scene->ends_leaderships)) &&
+        if ((n != p->victim || (p->scene->finding == NULL && !p->scene->ends_leaderships)) && !p->is_starved[n->i] &&
             resignations(cluster) > 0) {
             oracle_violation(c->oracle, "%s: node %u has resigned without a fault of its own", p->scene->name,
                              n->i + 1);

@@ -23,6 +23,7 @@ struct scene {
     bool has_slow_syncs;             /* so that no event loop writes to its log itself */
     bool changes_clocks;             /* the rate of the victim's */
     bool stops_writes;               /* a control in which nobody can promise progress */
+    bool starves_others;             /* a control in which the fault is at all nodes except the victim */
     bool ends_leaderships;           /* the victim must give them up, and get them back afterwards */
     bool may_deafen;                 /* the victim may hear no peer, so it cannot know that a user was deleted */
     bool has_operator;               /* who drains and restarts a node meanwhile: fleet_partial_operator.c */
@@ -34,7 +35,8 @@ struct partial {
     struct fleet *fleet;
     const struct fleet_machine *producers;
     const struct scene *scene;
-    unsigned first_victim; /* as drawn; a scene may choose another one */
+    bool is_starved[ORACLE_NODES_MAX]; /* with @starves_others: it has missed changes of the metadata, and may resign */
+    unsigned first_victim;             /* as drawn; a scene may choose another one */
     struct fleet_node *victim;
     uint64_t begin_ns;                           /* of the fault */
     uint64_t begin_index;                        /* of the metadata, at that time */

@@ -534,7 +534,7 @@ static const struct scene scenes[] = {
     {"all_narrow", all_narrow, .is_heavy = true, .stops_writes = true},
     {"starved", starve, .is_heavy = true, .stops_writes = true},
     {"storage_pause", pause_storage, pause_storage, .has_slow_syncs = true, .stops_writes = true},
-    {"no_memory", lack_memory, lack_memory, .is_heavy = true, .stops_writes = true},
+    {"no_memory", lack_memory, lack_memory, .is_heavy = true, .stops_writes = true, .starves_others = true},
     {"steady_changes", lag, change_steadily, .finding = NULL},
     {"false_report", report_falsely, report_falsely, .finding = NULL},
     {"no_quorum", lose_quorum, .stops_writes = true},
