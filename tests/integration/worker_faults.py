@@ -75,19 +75,17 @@ class Service(contextlib.ExitStack):
 
 def lacks_the_right_to_write(cluster, service):
     service.send(30)
-    copy = service.start()
+    service.start("max_hold_ms", "3000", "retry_overdue", "true")
     service.await_report("run: ", "it waits until", "send to receipts", "not authorized")
     missing = [line.split("  #")[0] for line in cluster.cairn("acl missing").splitlines()]
     check(missing == ["cairn acl allow shop --write topic:receipts"], f"acl missing prints {missing}")
+    time.sleep(4)  # longer than max_hold_ms
     check(len(service.charges()) <= CONCURRENCY + PROBES, f"these were charged without receipts: {service.charges()}")
     cluster.cairn(missing[0].removeprefix("cairn "))
     check(service.repeats() == 0, f"the missing right has repeated charges: {service.charges()}")
-    copy.terminate()
-    check(copy.wait(LIMIT_S) == 0, "the service has not stopped cleanly")
 
 
 def single_jobs_fail(cluster, service):
-    service.start("max_hold_ms", "3000", "retry_overdue", "true")
     cluster.cairn("produce payments --key-delimiter :", stdin="a:large\nb:hang\nc:forget")
     service.send(30)
     service.await_report("offset 30", "rejected", "send to receipts")

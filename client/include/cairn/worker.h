@@ -74,7 +74,7 @@ struct cairn_worker;
  *                            signals. With 0, only cairn_worker_dispatch and cairn_worker_run call it.
  *     order         key      key, partition or none: the order that the program relies on. The group's share.order
  *                            provides it, across all workers and retries.
- *     max_hold_ms   300000   The lock of a job is renewed for this long. After that, the job is overdue: its attempt
+ *     max_hold_ms   300000   The lock of a running job is renewed for so long. Then the job is overdue: its attempt
  *                            fails, and another worker may get the record. Until the job is ended, it counts against
  *                            the concurrency, and the attempts that come to this worker fail without a call.
  *     retry_overdue false    true: call @handle for these attempts, unless overdue jobs use more than half of the
@@ -125,8 +125,8 @@ CAIRN_API int cairn_worker_dispatch(struct cairn_worker *worker);
  * after that, and so after the results of the key's later records.
  *
  * When an outage begins, the running jobs and those that begin within 100 ms wait for their results. With fast
- * handlers, these are many more than the concurrency. They are repeated only if the worker ends first, or if their
- * locks end, as they do after max_hold_ms. The worker then begins jobs again.
+ * handlers, these are many more than the concurrency. Their locks are renewed even beyond max_hold_ms, so they
+ * are repeated only if the worker ends first, or loses the locks because it is cut off.
  *
  * After an error, the result is not sent. CAIRN_ERR_INVALID (also if the job is from cairn_queue_take) and
  * CAIRN_ERR_TOO_BIG concern only this result. With CAIRN_ERR_BUFFER_FULL, CAIRN_ERR_NOMEM and CAIRN_ERR_UNKNOWN_TOPIC,

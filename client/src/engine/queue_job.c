@@ -185,8 +185,8 @@ static void check_overdue(struct job *job)
     if (job->queue->concurrency > 0 && !job->is_overdue && has_reached_max_hold(job)) {
         job->is_overdue = true;
         job->queue->totals.lost_locks += !job->lock_lost;
-        queue_report(job, ERR_TIMEOUT, "%s after max_hold_ms, so attempt %u fails when its lock expires",
-                     job->state == JOB_RUNNING ? "the handler has not ended it" : "its result is still not written",
+        queue_report(job, ERR_TIMEOUT,
+                     "the handler has not ended it after max_hold_ms, so attempt %u fails when its lock expires",
                      job->shown.attempt);
     }
 }
@@ -248,7 +248,7 @@ void queue_jobs_tick(struct engine_queue *q)
     for (int state = JOB_RUNNING; state < JOB_STATES; state++) {
         list_for_each_safe (pos, &q->lists[state]) {
             struct job *job = list_entry(pos, struct job, link);
-            if (state <= JOB_WRITING) {
+            if (state == JOB_RUNNING) {
                 check_overdue(job);
             } else if (state == JOB_DELAYED && (q->stopping || has_reached_max_hold(job) ||
                                                 q->now_ns - job->since_ns >= job->ack.delay_ms * NS_PER_MS)) {

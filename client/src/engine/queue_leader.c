@@ -452,12 +452,22 @@ static void follow_leader(struct job *job)
     }
 }
 
+/* max_hold_ms limits the program. A job that it has ended in time keeps its lock until its results are written, so that
+ * a long outage does not repeat it. */
+static bool may_renew(const struct job *job)
+{
+    if (job->state == JOB_WRITING && !MUTANT(RESULT_OUTAGE_ENDS_LOCK)) {
+        return !job->is_overdue;
+    }
+    return job->queue->now_ns - job->fetched_ns < job->queue->max_hold_ms * NS_PER_MS;
+}
+
 static bool needs_renewal(const struct job *job)
 {
     const struct engine_queue *q = job->queue;
     uint64_t interval_ns = q->lock_ns / 3;
 
-    if (job->lock_lost || q->now_ns - job->fetched_ns >= q->max_hold_ms * NS_PER_MS) {
+    if (job->lock_lost || !may_renew(job)) {
         return false;
     }
     if (queue_job_has_stored_lock(job)) {

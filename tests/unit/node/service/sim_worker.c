@@ -623,6 +623,7 @@ static void results_without_a_leader_stop_the_worker_for_longer_than_its_locks(v
     create_backlog(PARTITIONS, 3, 10); /* with more keys than the bound on jobs */
     unsigned leader = send_results(1, 10);
     worker_start(&workers[0]);
+    worker_set_max_hold(&workers[0], 20000);
     run_until_set(&ledger.payments[0][30].running);
     int64_t written = worker_stat(&workers[0], CAIRN_WORKER_ACCEPTED_TOTAL);
 
@@ -733,12 +734,14 @@ static void an_overdue_job_with_a_missing_topic_does_not_stop_the_fetches(void *
     create_backlog(1, 3, 0);
     send_results(3, 10);
     ledger.payments[0][0].is_misrouted = true;
+    ledger.payments[0][0].duration_ms = 4000;
     write_one_more_record();
     worker_start(&workers[0]);
     worker_set_max_hold(&workers[0], 3000);
     run_until_set(&ledger.payments[0][0].paid);
     door_run(&d, 5000);
-    assert_reported(ERR_TIMEOUT, "its result is still not written after max_hold_ms");
+    assert_int_equal(worker_stat(&workers[0], CAIRN_WORKER_WRITING_JOBS), 1);
+    ledger.payments[0][0].duration_ms = 0;
     write_records(&topic, 0, 2); /* only the second one has another key */
     ledger.expected = ledger.offsets = 3;
     door_run(&d, 1000);
@@ -804,26 +807,25 @@ static void a_worker_that_was_cut_off_writes_no_stale_result(void **state)
     assert_int_equal(worker_state(&workers[0]), CAIRN_WORKER_TAKING);
 }
 
-static void results_are_dropped_after_max_hold(void **state)
+static void the_result_of_an_overdue_job_is_dropped_when_its_lock_has_ended(void **state)
 {
-    set_config("group.g.share.record.lock.duration.ms", "5000");
-    create_backlog(1, 3, 10);
+    set_config("group.g.share.record.lock.duration.ms", "2000");
+    create_backlog(1, 3, 0);
     unsigned leader = send_results(1, 10);
+    ledger.payments[0][0].duration_ms = 8000;
+    write_one_more_record();
     worker_start(&workers[0]);
-    worker_set_max_hold(&workers[0], 20000);
-    run_until_set(&ledger.payments[0][30].running);
-    uint32_t calls = ledger.calls;
-
+    worker_set_max_hold(&workers[0], 3000);
+    run_until_set(&ledger.payments[0][0].running);
     sim_node_kill(d.nodes[leader - 1].machine, SIM_END_KILL);
-    door_run(&d, 15000);
+    run_until_set(&ledger.payments[0][0].paid);
+    ledger.payments[0][0].duration_ms = 0;
     allow_repeats();
-    door_run(&d, 30000);
-    assert_in_range(ledger.calls - calls, CONCURRENCY, 3 * CONCURRENCY);
-    allow_repeats();
+    door_run(&d, 45000);
     door_start(&d, leader);
     finish_partition();
-    assert_true(partition_fsm_high_watermark(leader_partition(&results)->fsm) >= ledger.expected);
-    assert_int_equal(worker_stat(&workers[0], CAIRN_WORKER_ACCEPTED_TOTAL), ledger.expected);
+    assert_int_equal(ledger.payments[0][0].calls, 2);
+    assert_int_equal(partition_fsm_high_watermark(leader_partition(&results)->fsm), 1);
 }
 
 static void results_outlast_an_outage_of_the_cluster(void **state)
@@ -1059,7 +1061,7 @@ int main(int argc, char **argv)
         TEST(an_overdue_job_with_a_missing_topic_does_not_stop_the_fetches),
         TEST(a_topic_that_refuses_results_fails_only_the_jobs_that_name_it),
         TEST(a_worker_that_was_cut_off_writes_no_stale_result),
-        TEST(results_are_dropped_after_max_hold),
+        TEST(the_result_of_an_overdue_job_is_dropped_when_its_lock_has_ended),
         TEST(results_outlast_an_outage_of_the_cluster),
         TEST(an_invalid_result_rejects_only_its_own_job),
         TEST(only_invalid_results_slow_the_worker_down),
