@@ -559,6 +559,8 @@ static void stop(struct fleet *c)
 
     if (full_is_steady(f) && c->params->erase) {
         set(f, "retention.bytes", steady_bytes(f) / (f->partitions + 1));
+    } else if (f->kind == ONCE && c->params->erase) { /* it has kept all its records */
+        set(f, "retention.bytes", steady_bytes(f) - (2 * (int64_t)FILE_BYTES));
     }
 }
 
