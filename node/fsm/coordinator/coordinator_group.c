@@ -5,6 +5,7 @@
 
 #include "node/fsm/coordinator/coordinator_hosts.h"
 #include "node/fsm/coordinator/streams.h"
+#include "node/fsm/coordinator/targets.h"
 #include "proto/base/mutant.h"
 
 int coordinator_reserve(struct coordinator *c, size_t n)
@@ -172,8 +173,10 @@ static int load_group(struct coordinator *c, const struct saved_group *saved, st
         m->sync_awaited = !saved->assigned;
         group_touch(c, m);
         m->inherited = true;
-        /* Only a member without a connection, or without topics, has no partitions in a share group. */
-        m->disconnected = consumer_is_share(saved->managed, saved->protocol_type) && m->info.managed.target == NULL;
+        /* Only a member without a connection, or without topics, has no partitions in a share group. In a small
+         * group it keeps them, so any member may be one. Assuming so has no effect until the group grows. */
+        m->disconnected = consumer_is_share(saved->managed, saved->protocol_type) &&
+                          (m->info.managed.target == NULL || saved->n_members <= TARGETS_SHARERS);
         timeout_ms = m->info.rebalance_timeout_ms > timeout_ms ? m->info.rebalance_timeout_ms : timeout_ms;
     }
     rv = streams_group_load(g, saved);

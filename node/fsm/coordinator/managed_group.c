@@ -150,7 +150,6 @@ static void take_targets(struct coordinator *c, struct live_group *g, const stru
 
 int managed_plan(struct coordinator *c, struct live_group *g)
 {
-    static const struct topic_table no_topics;
     struct target *targets;
     uint64_t prices = 0;
     uint32_t n = 0;
@@ -168,7 +167,8 @@ int managed_plan(struct coordinator *c, struct live_group *g)
     }
     list_for_each (pos, &g->members) {
         const struct live_member *m = list_entry(pos, struct live_member, link);
-        targets[n++] = (struct target){.topics = m->disconnected ? &no_topics : &m->topics, .before = m->info.managed.target};
+        targets[n++] =
+            (struct target){.topics = &m->topics, .before = m->info.managed.target, .disconnected = m->disconnected};
     }
     if (g->streams.topology != NULL) {
         rv = streams_plan(g, c->now_ms, targets, &prices);

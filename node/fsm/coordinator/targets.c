@@ -19,6 +19,7 @@ struct topic {
     uint32_t *readers; /* the members that subscribe to it */
     uint32_t n_readers;
     uint32_t n_served; /* simple: readers that have their partitions */
+    uint32_t n_teams_connected; /* simple: teams with a connected member */
     bool was_owned;
     struct topic *next_pattern; /* range: the topics whose owners others copy */
     UT_hash_handle hh;
@@ -281,6 +282,61 @@ int targets_compute(bool range, struct target *members, uint32_t n)
 
 /* ---- share groups ------------------------------------------------------------------------------------------------ */
 
+/* The readers of a topic join its teams in turn. The members of a team get the same partitions. */
+static uint32_t count_teams(const struct topic *t)
+{
+    uint32_t teams = (t->n_readers + TARGETS_SHARERS - 1) / TARGETS_SHARERS;
+    return teams < t->n_partitions ? teams : t->n_partitions;
+}
+
+/* Notes a connected member of each team as the owner of the team's first partition. */
+static int find_connected_teams(struct plan *p)
+{
+    for (struct topic *t = p->topics; t != NULL; t = t->hh.next) {
+        t->owners = take(p, count_teams(t), sizeof *t->owners);
+        if (t->owners == NULL) {
+            return ERR_NOMEM;
+        }
+        for (uint32_t team = 0; team < count_teams(t); team++) {
+            t->owners[team] = NOBODY;
+        }
+    }
+    for (uint32_t m = 0; m < p->n_members; m++) {
+        for (uint32_t i = 0; i < topic_table_count(p->members[m].topics); i++) {
+            struct topic *t = find_topic(p, &topic_table_at(p->members[m].topics, i)->id);
+            uint32_t team = t->n_served++ % count_teams(t);
+            if (!p->members[m].disconnected && t->owners[team] == NOBODY) {
+                t->owners[team] = m;
+                t->n_teams_connected++;
+            }
+        }
+    }
+    return 0;
+}
+
+/* Removes the disconnected members' topics if a team has only such members, and others could read its partitions. */
+static int leave_out_disconnected(struct plan *p)
+{
+    static const struct topic_table no_topics;
+    bool is_needed = false;
+    int rv = find_connected_teams(p);
+
+    for (struct topic *t = p->topics; t != NULL; t = t->hh.next) {
+        is_needed |= t->n_teams_connected > 0 && t->n_teams_connected < count_teams(t);
+        t->n_served = 0;
+    }
+    for (uint32_t m = 0; is_needed && m < p->n_members; m++) {
+        struct target *member = &p->members[m];
+        if (member->disconnected) {
+            for (uint32_t i = 0; i < topic_table_count(member->topics); i++) {
+                find_topic(p, &topic_table_at(member->topics, i)->id)->n_readers--;
+            }
+            member->topics = &no_topics;
+        }
+    }
+    return rv;
+}
+
 /* @parts has room for *@left, which is what the group may still get. */
 static int share_out(struct plan *p, struct target *member, struct part *parts, uint32_t *left)
 {
@@ -288,8 +344,7 @@ static int share_out(struct plan *p, struct target *member, struct part *parts, 
 
     for (uint32_t i = 0; i < topic_table_count(member->topics); i++) {
         struct topic *t = find_topic(p, &topic_table_at(member->topics, i)->id);
-        uint32_t teams = (t->n_readers + TARGETS_SHARERS - 1) / TARGETS_SHARERS;
-        teams = teams < t->n_partitions ? teams : t->n_partitions;
+        uint32_t teams = count_teams(t);
         for (uint32_t k = t->n_served++ % teams; k < t->n_partitions; k += teams) {
             if (n == *left) {
                 return ERR_TOO_BIG;
@@ -314,6 +369,7 @@ int targets_share(struct target *members, uint32_t n)
             rv = count_reader(&p, topic_table_at(members[m].topics, i));
         }
     }
+    rv = rv == 0 ? leave_out_disconnected(&p) : rv;
     for (uint32_t m = 0; rv == 0 && m < n; m++) {
         rv = share_out(&p, &members[m], parts, &left);
     }

@@ -11,8 +11,8 @@
  * numbers of all of them. Joins of streams need that. */
 #define TARGETS_RANGE "range"
 /* For share groups. Up to TARGETS_SHARERS members get all partitions of a topic, so the others go on at once when one
- * dies. More members divide them, and each partition has about so many. A member whose connection has closed is passed
- * without topics. */
+ * dies. More members divide them, and each partition has about so many. If that would leave a partition only to
+ * disconnected members, the connected ones divide all partitions. Otherwise a closed connection changes no target. */
 #define TARGETS_SIMPLE "simple"
 #define TARGETS_SHARERS 8u
 /* For streams groups: streams_targets.c. */
@@ -22,6 +22,7 @@ struct target {
     const struct topic_table *topics;
     const struct blob *before; /* a set of partitions */
     struct blob *after;        /* out; the caller releases it, also after an error */
+    bool disconnected;         /* share groups only */
 };
 
 /* Errors: ERR_NOMEM; ERR_TOO_BIG more than CONSUMER_PARTITIONS_MAX partitions. */

@@ -118,7 +118,7 @@ void player_drop(struct player *p)
 static void hold(struct scene *s, struct player *p, struct blob *set)
 {
     uint32_t kept = part_set_common(p->holds, set);
-    for (unsigned i = 0; kept < part_set_count(set) && i < s->n; i++) {
+    for (unsigned i = 0; s->share == SHARE_NO && kept < part_set_count(set) && i < s->n; i++) {
         assert_true(&s->players[i] == p || part_set_common(set, s->players[i].holds) == 0);
     }
     p->gained += part_set_count(set) - kept;
@@ -133,6 +133,7 @@ static int send_beat(struct scene *s, struct player *p, int32_t epoch)
     call_reset(&s->call);
     s->call.beat = (struct coordinator_beat){
         .group = "g",
+        .share = s->share,
         .member = p->id,
         .epoch = epoch,
         .client_id = "client",
@@ -143,7 +144,7 @@ static int send_beat(struct scene *s, struct player *p, int32_t epoch)
         .assignor = p->assignor,
         .names = topics,
         .owned_given = true,
-        .owned = blob_acquire(p->holds),
+        .owned = s->share == SHARE_NO ? blob_acquire(p->holds) : NULL,
     };
     for (unsigned t = 0; t < SCENE_TOPICS; t++) {
         topics[s->call.beat.n_names] = names[t];
@@ -174,6 +175,13 @@ int scene_leave(struct scene *s, struct player *p, int32_t epoch)
     player_drop(p);
     p->plays = false;
     return send_beat(s, p, epoch);
+}
+
+int scene_disconnect(struct scene *s, struct player *p)
+{
+    call_reset(&s->call);
+    s->call.beat = (struct coordinator_beat){.group = "g", .share = SHARE_DISCONNECTED, .member = p->id, .epoch = -1};
+    return ask(s, COORDINATOR_BEAT);
 }
 
 int scene_commit(struct scene *s, const struct player *p, int32_t epoch)

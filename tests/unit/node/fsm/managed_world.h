@@ -30,6 +30,7 @@ struct scene {
     uint64_t revision;
     struct topic_table replaced;
     uint8_t migration;
+    enum share_beat share; /* SHARE_MEMBER: it is a share group, so members may hold the same partition */
     struct player *players;
     unsigned n;
     struct call call;
@@ -48,6 +49,7 @@ void scene_replace_topic(struct scene *s, unsigned topic, bool created);
 /* These return the error of the answer. */
 int scene_beat(struct scene *s, struct player *p); /* joins if it must */
 int scene_leave(struct scene *s, struct player *p, int32_t epoch);
+int scene_disconnect(struct scene *s, struct player *p); /* in a share group */
 int scene_commit(struct scene *s, const struct player *p, int32_t epoch);
 /* A classic member sends a heartbeat. If it is told to, it drops all, joins and syncs. As a leader it takes all. */
 int scene_classic(struct scene *s, struct player *p);

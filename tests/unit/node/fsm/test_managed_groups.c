@@ -1,4 +1,5 @@
 /* Groups whose coordinator assigns the partitions (KIP-848). */
+#include "node/fsm/coordinator/targets.h"
 #include "tests/unit/node/fsm/managed_world.h"
 #include "tests/unit/node/fsm/snapshot_check.h"
 
@@ -474,6 +475,73 @@ static void a_member_joins_again_if_its_group_became_classic_before_its_sync(voi
     scene_free(s);
 }
 
+static void beat_all(struct scene *s, unsigned n)
+{
+    for (unsigned i = 0; i < n; i++) {
+        world_pass(&s->w, 10);
+        assert_int_equal(scene_beat(s, &s->players[i]), 0);
+    }
+}
+
+/* The first @n players join a share group that reads four partitions. One more player has not joined. */
+static struct scene *share_scene(unsigned n)
+{
+    struct scene *s = scene_new(n + 1, 4);
+
+    s->share = SHARE_MEMBER;
+    beat_all(s, n);
+    beat_all(s, n);
+    return s;
+}
+
+static void share_members_may_connect_for_each_heartbeat(void **state)
+{
+    struct scene *s = share_scene(TARGETS_SHARERS);
+    int32_t epoch = s->players[0].epoch;
+
+    for (unsigned i = 0; i < 2 * TARGETS_SHARERS; i++) {
+        struct player *p = &s->players[i % TARGETS_SHARERS];
+        assert_int_equal(scene_beat(s, p), 0);
+        assert_int_equal(p->epoch, epoch);
+        assert_int_equal(part_set_count(p->holds), 4);
+        assert_int_equal(scene_disconnect(s, p), 0);
+    }
+    scene_free(s);
+}
+
+/* The members with even numbers share two partitions, and the others share the other two. */
+static void a_share_group_changes_only_for_a_partition_without_connected_members(void **state)
+{
+    struct scene *s = share_scene(2 * TARGETS_SHARERS);
+    struct player *p = s->players;
+    int32_t epoch = p[0].epoch;
+
+    for (unsigned i = 1; i < 2 * TARGETS_SHARERS; i += 2) {
+        assert_int_equal(scene_beat(s, &p[0]), 0);
+        assert_int_equal(p[0].epoch, epoch);
+        assert_int_equal(part_set_count(p[0].holds), 2);
+        assert_int_equal(scene_disconnect(s, &p[i]), 0);
+    }
+    assert_int_equal(scene_beat(s, &p[0]), 0);
+    assert_int_equal(p[0].epoch, epoch + 1);
+    assert_int_equal(part_set_count(p[0].holds), 4);
+    scene_free(s);
+}
+
+static void a_share_group_grows_after_its_coordinator_has_changed(void **state)
+{
+    struct scene *s = share_scene(TARGETS_SHARERS);
+    struct player *newcomer = &s->players[TARGETS_SHARERS];
+
+    for (unsigned i = 0; i < TARGETS_SHARERS; i++) {
+        assert_int_equal(scene_disconnect(s, &s->players[i]), 0);
+    }
+    world_change_leader(&s->w, 0);
+    assert_int_equal(scene_beat(s, newcomer), 0);
+    assert_int_equal(part_set_count(newcomer->holds), 4);
+    scene_free(s);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -495,6 +563,9 @@ int main(void)
         cmocka_unit_test(a_static_member_comes_back_with_the_other_protocol),
         cmocka_unit_test(random_runs),
         cmocka_unit_test(a_member_joins_again_if_its_group_became_classic_before_its_sync),
+        cmocka_unit_test(share_members_may_connect_for_each_heartbeat),
+        cmocka_unit_test(a_share_group_changes_only_for_a_partition_without_connected_members),
+        cmocka_unit_test(a_share_group_grows_after_its_coordinator_has_changed),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
