@@ -218,14 +218,31 @@ static bool needs_repair(const struct move_view *v)
     return false;
 }
 
-/* For cluster_note_copied(). A replica gets its vote when its copy has ended. One that the move began with has had a vote,
- * even if the group has removed it by now. */
-static uint64_t lowest_uncopied(const struct move_view *v)
+/* Whether @r has caught up, and gets its vote only when the move's other copies have too. Tools that read the ISR to decide
+ * whether a node may stop take it for a voter, so it does not count while a voter is missing or behind. */
+static bool awaits_vote(const struct members_op *op, const struct metadata_replica *r)
 {
+    const struct move_view *v = &op->view;
+    const struct move_member *own = member_of(v, r);
+
+    for (const struct move_member *m = v->members; m < v->members + v->n_members; m++) {
+        if (m->voter && !m->level) {
+            return false;
+        }
+    }
+    return op->step.kind == MOVE_WAIT && r->adding && own != NULL && own->level;
+}
+
+/* For cluster_note_copied(). A replica has or awaits its vote when its copy has ended. One that the move began with has had
+ * a vote, even if the group has removed it by now. */
+static uint64_t lowest_uncopied(const struct members_op *op)
+{
+    const struct move_view *v = &op->view;
     uint64_t lowest = v->issued;
 
     for (const struct metadata_replica *r = v->listed; r < v->listed + v->n_listed; r++) {
-        if (!is_voter(v, r) && (r->adding || !(r->removing || r->returning)) && r->replica < lowest) {
+        if (!is_voter(v, r) && !awaits_vote(op, r) && (r->adding || !(r->removing || r->returning)) &&
+            r->replica < lowest) {
             lowest = r->replica;
         }
     }
@@ -423,7 +440,7 @@ static void members_done(struct shard_op *shard_op)
 
     if (op->looked) {
         reserve_space(op);
-        cluster_note_copied(c->cluster, op->group, lowest_uncopied(&op->view));
+        cluster_note_copied(c->cluster, op->group, lowest_uncopied(op));
     }
     if (l != NULL && op->looked) {
         l->changing = !op->held && op->step.kind != MOVE_DONE;

@@ -145,6 +145,53 @@ static void a_cancelled_move_restores_the_old_nodes(void **state)
     }
 }
 
+/* Every running node says that the replicas on @nodes, a bit for each id, are still being copied. */
+static void assert_copying(struct fleet *cl, const struct goal *goal, uint32_t nodes)
+{
+    for (uint32_t i = 0; i < cl->n; i++) {
+        const struct control *c = cl->nodes[i].control;
+        if (c == NULL) {
+            continue;
+        }
+        const struct metadata_partition *p = metadata_fsm_partition_of_group(c->metadata, goal->group);
+        uint32_t copying = 0;
+        for (const struct metadata_replica *r = p->replicas; r < p->replicas + p->n_replicas; r++) {
+            copying |= control_replica_is_copying(c, p, r) ? 1U << r->node : 0;
+        }
+        assert_int_equal(copying, nodes);
+    }
+}
+
+/* Node 5 dies before its copy begins, so the replica on node 4 gets no vote. */
+static void a_finished_copy_is_in_sync_while_it_waits_for_another(void **state)
+{
+    enum { REPLACES_TWO, ADDS_TWO, LACKS_A_VOTER, CASES };
+
+    for (int kind = 0; kind < CASES; kind++) {
+        struct fleet cl;
+        fleet_form(&cl, 14, 5);
+        assert_int_equal(fleet_create_topic(&cl, 1, "t", 1, 3), 0);
+        assert_true(fleet_run_until(&cl, fleet_matches, NULL, 5000));
+        struct goal goal = goal_of(&cl, 0);
+        move_to(&cl, &goal, 3, 1, 2, 3);
+        assert_true(fleet_run_until(&cl, arrived, &goal, 60000));
+        if (kind == LACKS_A_VOTER) {
+            fleet_kill(&cl, 2, SIM_END_KILL);
+            fleet_run(&cl, 10000);
+        }
+        if (kind == REPLACES_TWO) {
+            move_to(&cl, &goal, 3, 1, 4, 5);
+        } else {
+            move_to(&cl, &goal, 5, 1, 2, 3, 4, 5);
+        }
+        fleet_kill(&cl, 5, SIM_END_KILL);
+        fleet_run(&cl, 15000);
+        assert_int_equal(core_config_voters(group_config(leaders_group(&cl, goal.group))), 3);
+        assert_copying(&cl, &goal, kind == LACKS_A_VOTER ? 1U << 4 | 1U << 5 : 1U << 5);
+        fleet_close(&cl);
+    }
+}
+
 /* Nodes die at disk operations and come back, operators change the goal, and in the end the last goal is reached. */
 static void moves_survive_the_death_of_everyone_concerned(void **state)
 {
@@ -190,6 +237,7 @@ int main(void)
         cmocka_unit_test(a_partition_moves_to_other_nodes_and_leaves_nothing),
         cmocka_unit_test(one_replica_becomes_three_and_one_again),
         cmocka_unit_test(a_cancelled_move_restores_the_old_nodes),
+        cmocka_unit_test(a_finished_copy_is_in_sync_while_it_waits_for_another),
         cmocka_unit_test(moves_survive_the_death_of_everyone_concerned),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
