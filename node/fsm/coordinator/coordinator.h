@@ -168,8 +168,8 @@ enum share_beat {
     /* An operator wants to change the offsets of a share group; the epoch is -1. Errors: ERR_NON_EMPTY_GROUP. */
     SHARE_CHECK_EMPTY,
     SHARE_MAKE_EMPTY, /* also creates the group */
-    /* The connection of the member's heartbeats has closed; the epoch is -1. The member stays for its session, but the
-     * others divide the partitions as if it had left, until its next heartbeat. */
+    /* The connection of the member's heartbeats has closed; the epoch is -1. The member stays for its session, but
+     * until its next heartbeat no partition is left only to such members (TARGETS_SIMPLE). */
     SHARE_DISCONNECTED
 };
 
