@@ -324,8 +324,11 @@ void engine_conn_read_commit(struct conn *conn, size_t n, uint64_t now_ns)
     conn->engine->now_ns = now_ns;
     frame_reader_commit(&conn->reader, n);
     conn->received_ns = now_ns;
-    while (conn->state != CONN_CLOSING && !conn->down_wanted && frame_reader_next(&conn->reader, &frame)) {
-        conn_answer(conn, &frame);
+    /* The driver may read again before a dropped connection is closed, and the reader must be drained by then. */
+    while (frame_reader_next(&conn->reader, &frame)) {
+        if (conn->state != CONN_CLOSING && !conn->down_wanted) {
+            conn_answer(conn, &frame);
+        }
         buf_release(frame.buf);
     }
     if (frame_reader_error(&conn->reader) != 0) {

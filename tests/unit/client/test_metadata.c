@@ -323,6 +323,39 @@ static void connections_do_not_pile_up_while_all_nodes_are_slow(void **state)
     world_close(&w);
 }
 
+static bool has_leader(void *topic)
+{
+    const struct meta_topic *t = topic;
+
+    return t->partition_count > 0 && t->partitions[0].leader != 0;
+}
+
+/* The driver goes on reading until the engine's next turn closes the connection. */
+static void responses_on_a_dropped_connection_are_discarded(void **state)
+{
+    enum { FRAMES = 3 };
+    const struct frame_header header = {.kind = FRAME_RESPONSE, .call = CALL_METADATA, .correlation = UINT32_MAX};
+    struct world w;
+    uint8_t *base;
+    size_t length;
+
+    world_init(&w, 1, 1);
+    w.more_topics = 1;
+    struct meta_topic *topic = acquire(&w, 0);
+    assert_true(world_run(&w, 5000, has_leader, topic));
+    struct conn *conn = list_entry(w.engine.conns.next, struct conn, link);
+    for (unsigned reads = 0; reads < 2; reads++) {
+        assert_int_equal(engine_conn_read_alloc(conn, &base, &length), 0);
+        for (size_t i = 0; i < FRAMES; i++) {
+            frame_encode_header(&header, base + (i * FRAME_HEADER_SIZE));
+        }
+        engine_conn_read_commit(conn, (size_t)FRAMES * FRAME_HEADER_SIZE, w.now_ns);
+        assert_true(conn->down_wanted);
+    }
+    meta_topic_release(&w.engine, topic);
+    world_close(&w);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -336,6 +369,7 @@ int main(void)
         cmocka_unit_test(a_call_that_must_not_be_repeated_is_sent_once),
         cmocka_unit_test(a_sick_node_gets_calls_only_if_no_other_answers),
         cmocka_unit_test(connections_do_not_pile_up_while_all_nodes_are_slow),
+        cmocka_unit_test(responses_on_a_dropped_connection_are_discarded),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
