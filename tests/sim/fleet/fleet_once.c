@@ -158,6 +158,9 @@ void fleet_once_turn(struct fleet_node *n)
     if (p != NULL && p->replica.ready && sim_world_had_fast_clock(n->cluster->world)) {
         all->leader_ms = MAX(all->leader_ms, group_entry_time(p->replica.group));
     }
+    if (p != NULL && p->replica.ready && sim_world_had_slow_clock(n->cluster->world)) {
+        all->behind_ms = MAX(all->behind_ms, sim_world_wall_ms(n->cluster->world) - group_entry_time(p->replica.group));
+    }
 }
 
 static void strike_once(struct fleet *c)

@@ -21,7 +21,7 @@ fail(struct charges *all, const struct charge *c, const char *what, int64_t numb
 static bool may_repeat(const struct charges *all, const struct charge *c, const struct charge_value *v)
 {
     return (v->open && v->producer_id == c->stamp.producer_id) ||
-           (v->time_ms != 0 && v->time_ms + all->window_ms > c->sent_ms - CLOCKS_MS);
+           (v->time_ms != 0 && v->time_ms + all->window_ms > c->sent_ms - CLOCKS_MS - all->behind_ms);
 }
 
 static void written(struct charges *all, const struct charge *c, int32_t i, int64_t time_ms)

@@ -184,6 +184,7 @@ struct sim_world {
     uint32_t mtu_bytes[SIM_NODES_MAX][SIM_NODES_MAX];
     uint32_t loss_ppm[SIM_NODES_MAX][SIM_NODES_MAX];
     bool had_fast_clock;
+    bool had_slow_clock;
     uint64_t reset_ns; /* when reset_ppm last struck */
     uint64_t pair_newest[SIM_NODES_MAX][SIM_NODES_MAX]; /* connections, by their numbers */
     struct list pairs; /* connections */

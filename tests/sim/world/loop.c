@@ -124,6 +124,7 @@ void sim_node_set_clock_rate(struct sim_node *node, uint32_t percent)
         sim_loop_turn_by(loop, now);
     }
     node->world->had_fast_clock |= percent > 100;
+    node->world->had_slow_clock |= percent < 100;
     node->gained_ns = sim_node_clock_gain_ns(node);
     node->gain_since_ns = now;
     node->gain_percent = percent > 100 ? percent - 100 : 0;
@@ -141,6 +142,11 @@ uint64_t sim_node_clock_gain_ns(const struct sim_node *node)
 bool sim_world_had_fast_clock(const struct sim_world *world)
 {
     return world->had_fast_clock;
+}
+
+bool sim_world_had_slow_clock(const struct sim_world *world)
+{
+    return world->had_slow_clock;
 }
 
 /* Returns the world's time at which this clock shows @mono_at. */

@@ -218,6 +218,7 @@ int64_t sim_node_clock_offset_ms(const struct sim_node *node); /* how far its wa
 void sim_node_set_clock_rate(struct sim_node *node, uint32_t percent);
 uint64_t sim_node_clock_gain_ns(const struct sim_node *node); /* what rates above 100 % have added so far */
 bool sim_world_had_fast_clock(const struct sim_world *world); /* such a rate was above 100 % at some time */
+bool sim_world_had_slow_clock(const struct sim_world *world);
 
 /* ---- disks ----------------------------------------------------------------------------------- */
 
