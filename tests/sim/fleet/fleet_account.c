@@ -481,8 +481,8 @@ static void delete_topic(struct account_ledger *l)
     int64_t retries_read = s.topics[RETRY].position;
     int64_t reports = s.topics[FAILED].end;
     consume(l);
-    l->last_counted = (t == RETRY ? s.topics[RETRY].position - retries_read : 0) +
-                      (t == FAILED ? s.topics[FAILED].end - reports : 0);
+    l->last_counted =
+        (t == RETRY ? s.topics[RETRY].position - retries_read : 0) + (t == FAILED ? s.topics[FAILED].end - reports : 0);
     sim_world_run_for(s.fleet->world, SIM_S); /* no record is in transit any more */
     m.topic_id = id_of(t);
     m.purge = draw(0, 2) == 0;
