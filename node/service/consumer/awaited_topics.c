@@ -25,13 +25,12 @@ struct search {
     size_t count;
 };
 
-/* A restored or mirrored topic has a history, which the group may have processed elsewhere. */
+/* A restored or mirrored topic has a history, which the group may have processed elsewhere. The caller's rights do not
+ * matter: all members get the topic after this heartbeat, and each fetch needs the right to read. */
 static bool is_awaited(const struct search *s, const struct metadata_topic *t)
 {
     return s->held_since != 0 && t->created_index > s->held_since && t->restored_by == 0 &&
-           t->mirroring.state == MIRROR_NONE &&
-           service_may(s->service, s->call->request->ctx, ACL_READ, ACL_TOPIC, t->name) &&
-           !MUTANT(AWAITED_TOPIC_SKIPPED);
+           t->mirroring.state == MIRROR_NONE && !MUTANT(AWAITED_TOPIC_SKIPPED);
 }
 
 static void start_done(struct task *t, struct peer_response *response)

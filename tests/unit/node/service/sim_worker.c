@@ -468,6 +468,22 @@ static int join_for_both_topics(const char *member)
     return status;
 }
 
+static void a_member_that_may_not_read_an_awaited_topic_skips_nothing(void **state)
+{
+    Cairn__Native__Acl rules[] = {acl_make("ANONYMOUS", ACL_READ, ACL_GROUP, "g", "*"),
+                                  acl_make("ANONYMOUS", ACL_DESCRIBE, ACL_TOPIC, "*", "*")};
+
+    for (size_t i = 0; i < sizeof rules / sizeof *rules; i++) {
+        assert_int_equal(access_wait(admin, access_send_item(admin, ACCESS_ACLS, &rules[i].base, true)), 0);
+    }
+    wait_for_topic();
+    create_backlog(PARTITIONS, 3, 1);
+    set_config("authorization", "enforce");
+    assert_int_equal(join_for_both_topics("new"), 0);
+    set_config("authorization", "off");
+    finish_within(30000);
+}
+
 static void members_join_while_a_recreated_topic_lacks_its_first_partition(void **state)
 {
     struct uuid other;
@@ -1046,6 +1062,7 @@ int main(int argc, char **argv)
         TEST(an_awaited_topic_is_read_from_its_beginning),
         TEST(the_next_coordinator_knows_the_awaited_topic),
         TEST(an_awaited_topic_outlasts_its_first_partition_and_the_member),
+        TEST(a_member_that_may_not_read_an_awaited_topic_skips_nothing),
         TEST(members_join_while_a_recreated_topic_lacks_its_first_partition),
         TEST(a_topic_that_is_older_than_the_subscription_starts_at_its_end),
         TEST(a_disconnect_before_the_delivery_costs_no_attempts),
