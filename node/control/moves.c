@@ -230,7 +230,7 @@ static bool awaits_vote(const struct members_op *op, const struct metadata_repli
             return false;
         }
     }
-    return op->step.kind == MOVE_WAIT && r->adding && own != NULL && own->level;
+    return op->step.kind == MOVE_WAIT && r->adding && own != NULL && own->level && !MUTANT(MOVE_HIDES_FINISHED_COPY);
 }
 
 /* For cluster_note_copied(). A replica has or awaits its vote when its copy has ended. One that the move began with has had

@@ -5,6 +5,7 @@
 
 #include "node/fsm/consumer/consumer_limits.h"
 #include "proto/base/arena.h"
+#include "proto/base/mutant.h"
 
 #define HASH_NONFATAL_OOM 1
 #include <uthash.h>
@@ -322,7 +323,7 @@ static int leave_out_disconnected(struct plan *p)
     int rv = find_connected_teams(p);
 
     for (struct topic *t = p->topics; t != NULL; t = t->hh.next) {
-        is_needed |= t->n_teams_connected > 0 && t->n_teams_connected < count_teams(t);
+        is_needed |= (t->n_teams_connected > 0 && t->n_teams_connected < count_teams(t)) || MUTANT(DISCONNECT_REASSIGNS);
         t->n_served = 0;
     }
     for (uint32_t m = 0; is_needed && m < p->n_members; m++) {

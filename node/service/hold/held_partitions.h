@@ -21,7 +21,7 @@ struct service_hold_change {
 };
 
 /* Errors: those of service_create_partitions() and partition_hold_check(); ERR_GROUP_NOT_FOUND a named group does not
- * read the topic; ERR_LEADER_NOT_READY a coordinator has not listed its groups. */
+ * read the topic; ERR_LEADER_NOT_READY a coordinator or a leader of the topic has not listed its groups. */
 void service_add_held_partitions(struct service *s, const struct service_context *ctx,
                                  struct service_hold_change *change);
 void service_release_partitions(struct service *s, const struct service_context *ctx,

@@ -103,8 +103,8 @@ static int prepare_hold(struct service_hold_change *change, Cairn__Native__Topic
 
     if (clients->covered != UINT64_MAX) {
         (void)snprintf(change->topic.text, sizeof change->topic.text,
-                       "a coordinator has not listed its groups, so the topic's readers are not known: try again, or "
-                       "run cairn cluster check");
+                       "a coordinator or a leader of the topic has not listed its groups, so the topic's readers are "
+                       "not known: try again, or run cairn cluster check");
         return ERR_LEADER_NOT_READY;
     }
     message_sort(clients, "groups", compare_readers, true);

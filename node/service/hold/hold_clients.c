@@ -1,4 +1,5 @@
 /* Tells another node which groups of this node's coordinators read a topic, and which of its clients produce to it. */
+#include <assert.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -8,6 +9,7 @@
 #include "node/service/hold/hold_internal.h"
 #include "node/service/service_client.h"
 #include "node/shard/queue/queue_op.h"
+#include "proto/base/mutant.h"
 #include "proto/native/merge.h"
 
 struct client_search {
@@ -15,6 +17,8 @@ struct client_search {
     struct uuid topic;
     char name[METADATA_NAME_MAX + 1];
     Cairn__Native__TopicClientsResponse *with_queues; /* the groups that have a queue in the topic */
+    uint32_t answered[METADATA_NODES_MAX];            /* the nodes that have reported their queues */
+    uint32_t n_answered;
     struct service_lag lag;
 };
 
@@ -154,13 +158,18 @@ static struct client_search *search_of(const struct task *t)
     return ((struct peer_request *)t->state)->data;
 }
 
-/* A share group without members is known only by its queues. If they are not reported, naming it is refused. */
+/* A share group without members is known only by its queues. */
 static void queues_received(struct task *t, struct peer_response *response)
 {
     struct client_search *search = search_of(t);
     const Cairn__Native__QueueAnswer *m = response->message;
 
-    for (size_t i = 0; response->error == 0 && i < m->n_queues; i++) {
+    if (response->error != 0) {
+        return;
+    }
+    assert(search->n_answered < METADATA_NODES_MAX);
+    search->answered[search->n_answered++] = response->node;
+    for (size_t i = 0; i < m->n_queues; i++) {
         const struct metadata_partition *p =
             metadata_fsm_partition_of_group(service_metadata(t->service), m->queues[i]->raft_group);
         if (p == NULL || !uuid_equal(&p->topic->id, &search->topic)) {
@@ -171,6 +180,25 @@ static void queues_received(struct task *t, struct peer_response *response)
             search->lag.error = ERR_NOMEM;
         }
     }
+}
+
+/* Only a partition's leader certainly knows all of its queues. */
+static bool leaders_have_answered(const struct service *s, const struct client_search *search)
+{
+    const struct metadata_topic *topic = metadata_fsm_topic(service_metadata(s), &search->topic);
+
+    for (uint32_t i = 0; topic != NULL && i < topic->n_partitions; i++) {
+        uint32_t leader = service_leader_of(s, topic->partitions[i].group, NULL);
+        uint32_t k = 0;
+
+        while (k < search->n_answered && search->answered[k] != leader) {
+            k++;
+        }
+        if (k == search->n_answered) {
+            return false;
+        }
+    }
+    return true;
 }
 
 static int compare_names(const void *a, const void *b)
@@ -187,6 +215,10 @@ static void measure_groups(struct task *t)
 
     if (search->lag.error != 0) {
         peer_respond_error(t, search->lag.error);
+        return;
+    }
+    if (!leaders_have_answered(t->service, search) && !MUTANT(ORDER_OMITS_SILENT_LEADER)) {
+        peer_respond_error(t, ERR_LEADER_NOT_READY);
         return;
     }
     char **groups = (char **)task_alloc(t, n + 1, sizeof *groups);

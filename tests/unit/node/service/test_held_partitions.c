@@ -298,6 +298,21 @@ static void a_share_group_without_members_is_found_by_its_queue(void **state)
     assert_true(is_held_later());
 }
 
+static void readers_are_unknown_while_a_partition_has_no_leader(void **state)
+{
+    do {
+        assert_int_equal(door_delete_topic(&d, "t"), 0);
+        assert_int_equal(door_create_topic(&d, "t", 1, 1, &topic), 0);
+    } while (door_leader(&d, &topic, 0) == 1);
+    unsigned leader = door_leader(&d, &topic, 0);
+    door_kill(&d, leader);
+    door_run(&d, SETTLE_MS);
+    expect_refusal(addition(2, NULL), ERR_LEADER_NOT_READY, "readers are not known");
+    door_start(&d, leader);
+    door_run(&d, SETTLE_MS);
+    add(2, NULL);
+}
+
 static void a_group_that_does_not_advance_is_named_until_the_release(void **state)
 {
     begin_hold();
@@ -519,6 +534,7 @@ int main(void)
         TEST(the_default_groups_are_the_readers_with_members),
         TEST(all_of_many_share_groups_are_awaited),
         TEST(a_share_group_without_members_is_found_by_its_queue),
+        TEST(readers_are_unknown_while_a_partition_has_no_leader),
         TEST(a_group_that_does_not_advance_is_named_until_the_release),
         TEST(deleting_the_group_ends_the_hold),
         TEST(a_held_partition_makes_no_group_look_stalled),
