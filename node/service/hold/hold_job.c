@@ -198,7 +198,8 @@ static int64_t lag_before(int64_t end, const struct cluster_log_end *now)
         return MAX(end - now->offset, 0);
     }
     int64_t position = MAX(now->offset, now->log_start);
-    if (position >= now->unread.readable_end && (now->unread.stable_end >= end || MUTANT(ORDER_IGNORES_TRANSACTION))) {
+    if (position >= now->unread.readable_end && (now->unread.stable_end >= end || MUTANT(ORDER_IGNORES_TRANSACTION)) &&
+        !MUTANT(ORDER_WAITS_FOR_MARKERS)) {
         return 0;
     }
     return MAX(end - position, 0);

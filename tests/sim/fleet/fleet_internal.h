@@ -109,6 +109,7 @@ struct fleet {
     struct fleet_machine machines[CLUSTER_MACHINES_MAX];
     bool formed; /* a node has seen that all are members */
     bool io_faults; /* the faults of I/O threads have begun */
+    bool spares_hubs; /* no hub stalls for now, because a feature waits for stable leaders */
     bool healed;
     bool over; /* nobody is started again */
 };

@@ -156,7 +156,7 @@ static bool strike_owner(struct fleet_node *n, const struct conn *conn)
     struct fleet *c = n->cluster;
     bool changes_owner = conn->delegate == NULL || !conn->stream.proxy->inner.delegated;
 
-    if (strikes_delegate(n, HUB_FAULT_PPM)) {
+    if (!c->spares_hubs && strikes_delegate(n, HUB_FAULT_PPM)) {
         sim_world_at(c->world, sim_world_now(c->world), stall_hub, n);
     } else if (strikes_delegate(n, HUB_FAULT_PPM)) {
         oracle_counts(c->oracle)->io_fences++;

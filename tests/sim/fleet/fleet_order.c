@@ -425,6 +425,7 @@ static void double_topic(struct fleet *c)
         step(!has_long_transaction);
     }
     s.caller->fault_percent = 0;
+    c->spares_hubs = true;
     fleet_end_faults(c);
     for (uint64_t end_ns = now_ns() + LIMIT_NS; is_held();) {
         ORACLE_CHECK(c->oracle, now_ns() < end_ns, "order: the hold does not end");
@@ -433,6 +434,7 @@ static void double_topic(struct fleet *c)
         }
         read_somewhere(100, 100);
     }
+    c->spares_hubs = false;
     for (unsigned n = 0; n < 10; n++) {
         step(!has_long_transaction);
     }
