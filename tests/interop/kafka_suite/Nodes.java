@@ -143,7 +143,7 @@ final class Nodes {
             wanted = false;
             if (process != null) {
                 // When Kafka's shutdown returns, the other brokers know of it.
-                Thread.sleep(orderly ? Math.max(0, (launchedNs - System.nanoTime()) / 1_000_000 + PRESUMED_ALIVE_MS) : 0);
+                Thread.sleep(orderly ? presumedAliveMs() : 0);
                 checkAlive();
                 (orderly ? process : process.destroyForcibly()).destroy();
                 process.waitFor();
@@ -169,6 +169,10 @@ final class Nodes {
         if (nodeKeys == null) {
             nodeKeys = output(run("", BUILD + "/node/cairnd", "--config", "/dev/null", "--print-config"));
         }
+    }
+
+    private long presumedAliveMs() {
+        return Math.max(0, (launchedNs - System.nanoTime()) / 1_000_000 + PRESUMED_ALIVE_MS);
     }
 
     /** The worker's ports are used in turn, so that the clients of an earlier test do not reach the nodes of this one. */
@@ -271,6 +275,8 @@ final class Nodes {
         for (String group : Suite.test().contains("ShareFetchAck") ? List.of("group", "group1", "group2", "group3") : List.<String>of()) {
             any.cairn("config", "alter", "group." + group + ".share.adaptive.delivery.enable=false");
         }
+        // This test must stop a broker before its consumer has joined, so that stop must not wait.
+        Thread.sleep(Suite.test().contains("testDescribeConsumerGroupWithoutLeaders") ? presumedAliveMs() : 0);
         for (Node node : first) {
             node.config = with(node.config, Map.of("offsets.topic.num.partitions", settings.get("offsets.topic.num.partitions"),
                 "offsets.topic.replication.factor", "" + Math.min(3, first.size())));
