@@ -35,10 +35,8 @@ struct service_part {
         struct partition_epoch_end epoch_end;
         struct partition_trim trim;
         struct partition_describe describe;
-        struct replica_transfer transfer;
     } op;
     /* the service's */
-    bool waiting;
     struct service_parts *request;
 };
 struct service_parts {

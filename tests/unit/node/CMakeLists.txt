@@ -56,6 +56,7 @@ cairn_test(test_many_configs SOURCES kafka/test_many_configs.c LIBS cairn_test_d
 cairn_test(test_offsets_topic SOURCES kafka/test_offsets_topic.c LIBS cairn_test_door)
 cairn_test(test_fetch_sessions SOURCES kafka/test_fetch_sessions.c LIBS cairn_test_door)
 cairn_test(test_follower_fetch SOURCES kafka/test_follower_fetch.c LIBS cairn_test_door)
+cairn_test(test_elect_leaders SOURCES kafka/test_elect_leaders.c LIBS cairn_test_door)
 cairn_test(test_quotas SOURCES kafka/test_quotas.c LIBS cairn_test_door)
 cairn_test(test_long_ids SOURCES kafka/test_long_ids.c LIBS kafka_group_calls)
 cairn_test(test_kafka_group SOURCES kafka/test_kafka_group.c LIBS kafka_group_calls)
