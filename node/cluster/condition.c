@@ -16,16 +16,22 @@
 #define ROUNDS_FLUSHES_UP_VERSION 11 /* programs that know this cluster version report 0 ms only without flushes */
 
 /* A link has two ends. The fault is taken to be at the end that has it with most of its peers, which needs two peers. A
- * second stall shows that a new connection has not helped. */
+ * second stall shows that a new connection has not helped. The fault can also keep a closed connection from coming
+ * back, because a TLS handshake fills packets. So the second peer may be one that is not heard, unless it has stopped.
+ */
 static uint32_t judge_stuck_links(const struct cluster *c)
 {
     const struct metadata_fsm *m = c->metadata.fsm;
     uint32_t heard = 0;
     uint32_t stuck = 0;
     uint32_t most_stalls = 0;
+    bool has_unheard_peer = false;
 
     for (uint32_t i = 0; i < metadata_fsm_nodes(m); i++) {
-        struct transport_quality q = transport_peer_quality(c->transport, metadata_fsm_node_at(m, i)->node);
+        uint32_t node = metadata_fsm_node_at(m, i)->node;
+        struct transport_quality q = transport_peer_quality(c->transport, node);
+
+        has_unheard_peer |= node != c->node && !q.is_heard && !q.is_stopped && !MUTANT(STUCK_NEEDS_TWO_HEARD);
         if (q.is_heard) {
             uint32_t stalls = MAX(q.stalls_out, q.stalls_in);
             heard++;
@@ -33,7 +39,7 @@ static uint32_t judge_stuck_links(const struct cluster *c)
             most_stalls = MAX(most_stalls, stalls);
         }
     }
-    return heard >= 2 && 2 * stuck > heard && most_stalls >= 2 ? NODE_LINKS_STUCK : 0;
+    return heard + has_unheard_peer >= 2 && 2 * stuck > heard && most_stalls >= 2 ? NODE_LINKS_STUCK : 0;
 }
 
 /* The peers judge this, because a node does not notice that it was frozen. While it is away, their reports expire, so

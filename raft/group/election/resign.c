@@ -7,18 +7,31 @@
 #include "raft/env/env_progress.h"
 #include "raft/group/internal.h"
 
-/* Whether the voters on other nodes that can lead are a majority. With fewer than three voters they never are. */
+/* Whether the voters on other nodes that can lead are a majority. With fewer than three voters they never are.
+ *
+ * This node's own broken links can hide such voters. That matters if heartbeats still reach a majority but entries do
+ * not: the replica would lead for ever, and commit nothing. Then each voter counts that has not reported a fault. */
 static bool is_covered(const struct group *g)
 {
     const struct core_config *config = core_config(g->core);
+    size_t half = core_config_voters(config) / 2;
     size_t able = 0;
+    size_t connected = 0;
+    size_t without_fault = 0;
 
     for (uint32_t i = 0; i < config->n; i++) {
         const struct core_member *m = &config->members[i];
         const struct transport_life *life = nodes_life(g->host, group_address_node(m->address));
-        able += m->role == CORE_VOTER && life != NULL && life->can_lead;
+        if (m->role == CORE_VOTER && life != NULL) {
+            able += life->can_lead;
+            connected += life->lives;
+            without_fault += !life->degraded;
+        }
     }
-    return able > core_config_voters(config) / 2 || (config->n > 1 && MUTANT(RESIGNS_UNCOVERED));
+    if (able + 1 > half && connected + 1 <= half && without_fault > half && !MUTANT(STUCK_LEADER_STAYS)) {
+        return true;
+    }
+    return able > half || (config->n > 1 && MUTANT(RESIGNS_UNCOVERED));
 }
 
 /* The next turn ends its proposals with an unknown outcome (I4), and tells the followers (group_step_down()). */

@@ -549,7 +549,7 @@ static const struct scene *choose_scene(const struct fleet_params *params)
 
     for (uint64_t i = params->seed;; i++) {
         const struct scene *s = partial_scene("any", i);
-        if (s->needs_idle_kafka && uses_kafka) {
+        if ((s->needs_idle_kafka && uses_kafka) || (s->kills_peer && params->renewals)) {
             continue;
         }
         if (!s->has_client_tls && s->nodes == 0 && !(s->has_operator && (params->moves || params->renewals))) {
@@ -581,7 +581,7 @@ static void draw(struct fleet *c, struct sim_params *sim)
         c->config.snapshots = (struct group_snapshot_limits){.min_bytes = 16u << 10, .state_percent = 50};
     }
     c->config.probes = true;
-    c->config.tls = p->scene->has_client_tls;
+    c->config.tls = p->scene->has_client_tls || p->scene->has_peer_tls;
     coordinator_config_default(&c->config.groups);
     c->workload = (struct workload){.n_nodes = c->n,
                                     .n_topics = 1,

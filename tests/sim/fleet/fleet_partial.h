@@ -19,6 +19,7 @@ struct scene {
     unsigned nodes;                  /* at least; 0: any number */
     bool has_kafka_client;           /* fleet_partial_kafka.c */
     bool has_client_tls;             /* the Kafka listener requires TLS */
+    bool has_peer_tls;               /* the nodes require TLS of each other, as in some runs of any scene */
     bool is_heavy;                   /* it needs a load that fills a narrow link */
     bool has_slow_syncs;             /* so that no event loop writes to its log itself */
     bool changes_clocks;             /* the rate of the victim's */
@@ -28,6 +29,7 @@ struct scene {
     bool may_deafen;                 /* the victim may hear no peer, so it cannot know that a user was deleted */
     bool has_operator;               /* who drains and restarts a node meanwhile: fleet_partial_operator.c */
     uint64_t leads_until_ns;         /* with @ends_leaderships: how long it may take; 0: as I5 allows */
+    bool kills_peer;                 /* a partition survives that only if none of its replicas is being renewed */
     bool needs_idle_kafka;           /* no client may use the Kafka listener */
 };
 

@@ -112,6 +112,37 @@ static void prevent_probes(struct partial *p)
     partial_cluster(p->victim)->condition.narrow.pause_ticks = CLUSTER_TICKS(1000);
 }
 
+static struct fleet_node *next_after_victim(const struct partial *p)
+{
+    return &p->fleet->nodes[(p->victim->i + 1) % p->fleet->n];
+}
+
+static void close_urgent_lane(struct env *env, void *data)
+{
+    struct partial *p = data;
+    struct peer *peer = peer_find(cluster_transport(partial_cluster(p->victim)), next_after_victim(p)->i + 1);
+
+    if (peer->out[TRANSPORT_URGENT] != NULL) {
+        link_close(peer->out[TRANSPORT_URGENT], "a burst of heartbeats was stuck", ERR_TIMEOUT);
+    }
+}
+
+/* A TLS handshake fills packets, so a closed connection stays closed. The victim's heartbeats then reach only some
+ * peers. */
+static void lose_urgent_lane(struct partial *p)
+{
+    if (elapsed_ns(p) == SIM_S) {
+        (void)sim_node_call(p->victim->machine, close_urgent_lane, p);
+    }
+}
+
+static void lose_all_lanes(struct partial *p)
+{
+    if (elapsed_ns(p) == SIM_S) {
+        sim_net_reset(p->fleet->world, p->victim->machine, next_after_victim(p)->machine);
+    }
+}
+
 static void forgotten(struct partial *p)
 {
     set_links(p, OUT, forget, 0);
@@ -219,7 +250,7 @@ static void kill_beside_degraded(struct partial *p)
         p->write_limit_ns = FAILOVER_LIMIT_NS;
         c->workload.healed_ns = sim_world_now(c->world);
         set_links(p, BOTH, narrow, 0);
-        sim_node_kill(c->nodes[(p->victim->i + 1) % c->n].machine, SIM_END_KILL);
+        sim_node_kill(next_after_victim(p)->machine, SIM_END_KILL);
     }
     if (elapsed_ns(p) + 100 * SIM_MS >= PARTIAL_FAULT_NS && partial_cluster(p->victim)->condition.narrow.is_narrow) {
         oracle_violation(c->oracle, "node %u does not find out that its links work again", p->victim->i + 1);
@@ -522,7 +553,8 @@ static const struct scene scenes[] = {
     {"hung_directory", hung_directory, .finding = "disk_hangs", .has_slow_syncs = true},
     {"hung_shard", hung_directory, .finding = "disk_hangs"},
     {"slow_disk", slow_disk, .finding = "disk_slow"},
-    {"degraded_follower", narrow_links, kill_beside_degraded, .finding = "link_slow", .is_heavy = true},
+    {"degraded_follower", narrow_links, kill_beside_degraded, .finding = "link_slow", .is_heavy = true,
+     .kills_peer = true},
     {"drained", drain, undrain_at_the_end, .is_heavy = true, .ends_leaderships = true},
     {"cut_link", cut_link, .has_operator = true},
     {"mtu_operated", mtu_in, .finding = "link_slow", .ends_leaderships = true, .has_operator = true},
@@ -553,6 +585,10 @@ static const struct scene scenes[] = {
     {"unused_wrong_address", advertise_wrong_address, .note = "listener_unreachable", .needs_idle_kafka = true},
     {"only_clients_admitted", admit_only_clients, admit_clients, .note = "listener_unreachable",
      .has_kafka_client = true},
+    {"mtu_lane_lost", mtu_out, lose_urgent_lane, .finding = "link_slow", .has_peer_tls = true, .ends_leaderships = true,
+     .may_deafen = true},
+    {"mtu_peer_lost", mtu_out, lose_all_lanes, .finding = "link_slow", .has_peer_tls = true, .ends_leaderships = true,
+     .may_deafen = true},
 };
 #define SCENES (sizeof scenes / sizeof scenes[0])
 
