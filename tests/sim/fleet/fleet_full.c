@@ -354,6 +354,26 @@ static bool small_node_refuses_or_has_all(const struct full *f)
     return has_all || small_node_refuses(f);
 }
 
+/* If it has lost a disk, its new replicas get no entries to refuse: their copies wait for room. */
+static bool small_node_refuses_entries_or_copy(const struct full *f)
+{
+    for (unsigned i = 0; i < f->partitions; i++) {
+        const struct partition *p = partition_on(f, f->small, i);
+        struct group_info info;
+        struct wal_space space;
+
+        if (p == NULL) {
+            continue;
+        }
+        group_info(p->replica.group, &info);
+        wal_space(shard_wal(p->replica.shard), &space);
+        if (info.last == 0 && space.used_bytes + (uint64_t)f->lanes[i].bytes > space.limit_bytes) {
+            return true;
+        }
+    }
+    return small_node_refuses(f);
+}
+
 static void fill_while_away(struct full *f)
 {
     struct fleet *c = f->fleet;
@@ -374,7 +394,7 @@ static void fill_while_away(struct full *f)
         await(f, small_node_refuses_or_has_all, "the small node neither catches up nor refuses");
         f->lane_bytes = INT64_MAX;
     }
-    await(f, small_node_refuses, "the small node refuses nothing");
+    await(f, small_node_refuses_entries_or_copy, "the small node refuses nothing");
     f->lane_bytes = 0;
 }
 
