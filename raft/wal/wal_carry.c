@@ -12,6 +12,7 @@
 #define RECOPIES_MAX 4
 #define RECOPY_DOUBLINGS_MAX 16U /* of the pause before each further copy */
 #define WANTED_MS 5000
+#define SAMPLE_COPIES_MIN 4 /* files that show how full the cleaner's copies get */
 
 /* ---- choosing files ---------------------------------------------------------------------------------------------- */
 
@@ -182,6 +183,25 @@ static bool copy_may_use_reserve(const struct wal *wal, const struct wal_space *
            wal_fits_in_reserve(wal, WAL_SHARE_CLEAN_MORE, bytes) && !MUTANT(FULL_LOG_KEEPS_FULLER_FILES);
 }
 
+/* Padding and large entries leave a part of each copy unused. Copying a file that is fuller than that takes space. */
+static bool is_fuller_than_copies(const struct wal *wal, const struct wal_file *file)
+{
+    uint64_t live_bytes = 0;
+    uint64_t size_bytes = 0;
+    uint32_t n = 0;
+
+    for (uint32_t s = 0; s < wal->n_slots; s++) {
+        const struct wal_file *copy = wal->slots[s];
+        if (copy != NULL && copy->state == WAL_FILE_SEALED && is_fresh_copy(copy, WAL_CLEAN_LIVE_MOST)) {
+            live_bytes += copy->live_bytes;
+            size_bytes += copy->size;
+            n++;
+        }
+    }
+    return n >= SAMPLE_COPIES_MIN && file->live_bytes * 1000 / file->size >= live_bytes * 1000 / size_bytes &&
+           !MUTANT(CLEANER_GROWS_FULL_LOG);
+}
+
 /* These files free little, so their copies must not make the log full. */
 static void choose_for_room(struct wal *wal, const struct wal_space *space, uint64_t now_ms)
 {
@@ -200,7 +220,7 @@ static void choose_for_room(struct wal *wal, const struct wal_space *space, uint
                 best = file;
             }
         }
-        if (best == NULL) {
+        if (best == NULL || is_fuller_than_copies(wal, best)) {
             return;
         }
         bytes += best->live_bytes;

@@ -4,7 +4,7 @@
  * half of the seeds a file system is smaller than its part of log.max.bytes. A model has the acknowledged bytes of each
  * directory. The oracles:
  * - No log goes on refusing records while its directory has room, whichever log holds the dead or ready files.
- * - No directory ever exceeds its budget.
+ * - No directory ever exceeds its budget, and a full one does not grow by itself.
  * - The reported limits of a directory add up to its budget without the reserves, and its logs are equally full.
  * - Every acknowledged record is there in the end. */
 #include <inttypes.h>
@@ -15,6 +15,7 @@
 
 #include "node/cluster/cluster_internal.h"
 #include "node/shard/shard_map.h"
+#include "raft/wal/wal.h"
 #include "tests/sim/world/rng.h"
 #include "tests/unit/node/fixture/door.h"
 
@@ -25,6 +26,7 @@
 #define FILE_BYTES (UINT64_C(256) << 10)
 #define RESERVE_BYTES (6 * FILE_BYTES)
 #define SHARD_BYTES (56 * FILE_BYTES) /* log.max.bytes for each shard */
+#define TOC_BYTES 4096                /* each file has a table of contents, which log.max.bytes does not cover */
 #define RECORD_BYTES 12000
 #define PAUSE_MS 2       /* after each record, so that the reserve lasts about as long as on a real node */
 #define PATIENCE_S 10    /* for the cleaner and for purging */
@@ -120,11 +122,22 @@ static void check_refusal(uint32_t dir)
     full_by_limit += !disk_is_small(dir);
 }
 
+static uint64_t used_bytes(const struct topic *t, uint32_t partition)
+{
+    const struct metadata_topic *known = metadata_fsm_topic(cluster()->metadata.fsm, &t->id);
+    struct shards *shards = cluster_shards(cluster());
+    struct wal_space space;
+
+    wal_space(shard_wal(shards_at(shards, shard_map_find(shards, known->partitions[partition].group))), &space);
+    return space.used_bytes;
+}
+
 static void check_budgets(void)
 {
     for (uint32_t dir = 0; dir < run.door.n_log_dirs; dir++) {
         uint64_t peak_bytes = sim_node_dir_peak(run.door.nodes[0].machine, run.door.log_dirs[dir].path);
-        DEMAND(peak_bytes <= budget_bytes(dir),
+        uint64_t tocs_bytes = budget_bytes(dir) / FILE_BYTES * TOC_BYTES;
+        DEMAND(peak_bytes <= budget_bytes(dir) + tocs_bytes,
                "directory %u has exceeded its budget: %" PRIu64 " of %" PRIu64 " bytes", dir, peak_bytes,
                budget_bytes(dir));
     }
@@ -204,6 +217,7 @@ static void create(struct topic *t)
 static bool write_record(struct topic *t, uint32_t partition)
 {
     int rv = door_produce(run.conn, &t->id, partition, RECORD_BYTES);
+    uint64_t refused_at_bytes = used_bytes(t, partition);
 
     for (unsigned waited_s = 0; rv == ERR_NO_SPACE && waited_s < PATIENCE_S; waited_s++) {
         door_run(&run.door, 1000);
@@ -211,6 +225,9 @@ static bool write_record(struct topic *t, uint32_t partition)
     }
     DEMAND(rv == 0 || rv == ERR_NO_SPACE, "a record for %s/%u fails with %d", t->name, partition, rv);
     if (rv == ERR_NO_SPACE) {
+        DEMAND(used_bytes(t, partition) <= refused_at_bytes + (logs_in(t->dir[partition]) * FILE_BYTES),
+               "the full directory %u has grown from %" PRIu64 " to %" PRIu64 " bytes", t->dir[partition],
+               refused_at_bytes, used_bytes(t, partition));
         check_refusal(t->dir[partition]);
         return false;
     }
