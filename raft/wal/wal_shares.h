@@ -13,8 +13,9 @@ enum wal_share {
     WAL_SHARE_SEALED = 70,      /* the files of once.by, for the same reason */
     WAL_SHARE_COORDINATOR = 75, /* its followers' entries, so that consumers can still join */
     WAL_SHARE_SNAPSHOT = 80,    /* a full follower may be able to delete records only by installing one */
-    WAL_SHARE_CLEAN_MORE = 90,  /* a full log's copy of a file of which little is dead */
-    WAL_SHARE_METADATA = 100,   /* its entries are taken even on a full disk */
+    WAL_SHARE_MERGE = 90, /* of the leader's extract: it frees space after each segment, also when the above cannot */
+    WAL_SHARE_CLEAN_MORE = 90, /* a full log's copy of a file of which little is dead */
+    WAL_SHARE_METADATA = 100,  /* its entries are taken even on a full disk */
 };
 
 /* What happens from which percentage of the limit on. Whole files are freed, so states end below where they begin. */

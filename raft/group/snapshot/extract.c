@@ -375,9 +375,15 @@ static bool may_write(const struct group *g, uint64_t ticket)
     return ticket != 0 && ticket == g->extracts.ticket && g->state == GROUP_OPEN && g->fail_err == 0;
 }
 
+/* Commands and snapshots keep reaching a full follower, and can use up the share of other extracts. */
+static enum wal_share share_of(const struct group *g)
+{
+    return install_merges(g) && !MUTANT(MERGE_HAS_NO_ROOM) ? WAL_SHARE_MERGE : WAL_SHARE_EXTRACT;
+}
+
 bool group_extract_has_room(const struct group *g)
 {
-    return wal_accepts_in_reserve(g->host->wal, WAL_SHARE_EXTRACT) == 0;
+    return wal_accepts_in_reserve(g->host->wal, share_of(g)) == 0;
 }
 
 void group_extract_exceed_limit(struct group *g, uint64_t ticket)
@@ -387,7 +393,7 @@ void group_extract_exceed_limit(struct group *g, uint64_t ticket)
 
 int group_extract_add(struct group *g, uint64_t ticket, struct entry *const *entries, uint32_t n)
 {
-    int rv = may_write(g, ticket) ? wal_accepts_in_reserve(g->host->wal, WAL_SHARE_EXTRACT) : ERR_BUSY;
+    int rv = may_write(g, ticket) ? wal_accepts_in_reserve(g->host->wal, share_of(g)) : ERR_BUSY;
 
     if (rv == ERR_NO_SPACE && ticket == g->extracts.unlimited_ticket && wal_disk_has_room(g->host->wal, 0)) {
         rv = 0;

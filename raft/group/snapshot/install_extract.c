@@ -138,7 +138,7 @@ static bool claim_room(struct group *g)
     if (wal_accepts(host->wal) == 0) {
         return true;
     }
-    if ((is_own || !is_claimed) && wal_accepts_in_reserve(host->wal, WAL_SHARE_EXTRACT) == 0) {
+    if ((is_own || !is_claimed) && group_extract_has_room(g)) {
         host->extracting.group = g->id;
         host->extracting.until_ms = host->now_ms + INSTALL_HOLD_MS;
         return true;
