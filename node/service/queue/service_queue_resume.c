@@ -5,12 +5,18 @@
 
 #include "node/service/queue/service_queue_internal.h"
 #include "node/service/service_view.h"
+#include "proto/base/mutant.h"
 #include "proto/native/cluster.pb-c.h"
+
+#define SLOW_RESPONSE_MS 20
+#define REQUESTS_MAX 4
 
 struct resuming {
     struct queue_resume resume;
     struct queue_op op;
+    uint64_t deadline_ms;
     int64_t sent_ms;
+    uint32_t requests;
 };
 
 static void tell_partition(struct task *t)
@@ -45,6 +51,18 @@ static void take_history(struct task *t, const Cairn__Cluster__TopicOffsets *m)
     }
 }
 
+/* Two clocks can be compared only to within the time that the response took. */
+static bool should_ask_again(const struct task *t, const Cairn__Cluster__GroupResume *from)
+{
+    const struct resuming *r = t->state;
+
+    return from->asked_ms != 0 && service_wall_ms(t->service) - r->sent_ms > SLOW_RESPONSE_MS &&
+           r->requests < REQUESTS_MAX && env_now_ms(t->service->env) < r->deadline_ms &&
+           !MUTANT(REPLAY_TRUSTS_SLOW_RESPONSE);
+}
+
+static void ask_coordinator(struct task *t);
+
 static void resume_received(struct task *t, struct peer_response *response)
 {
     const Cairn__Cluster__TopicOffsets *m = response->message;
@@ -54,30 +72,26 @@ static void resume_received(struct task *t, struct peer_response *response)
         return;
     }
     if (response->error == 0 && m->resume != NULL) {
+        if (should_ask_again(t, m->resume)) {
+            ask_coordinator(t);
+            return;
+        }
         take_history(t, m);
     }
     tell_partition(t);
 }
 
-void queue_find_resume(void *service, struct queue_resume *resume)
+static void ask_coordinator(struct task *t)
 {
-    static const struct task_kind kind = {.size = sizeof(struct resuming)};
     Cairn__Cluster__TopicOffsets request = CAIRN__CLUSTER__TOPIC_OFFSETS__INIT;
     Cairn__Cluster__GroupResume wanted = CAIRN__CLUSTER__GROUP_RESUME__INIT;
-    struct service *s = service;
-    struct task *t = task_new(s, &kind);
-
-    if (t == NULL) {
-        free(resume);
-        return;
-    }
+    struct service *s = t->service;
     struct resuming *r = t->state;
-    r->resume = *resume;
-    free(resume);
     const struct metadata_topic *topic = metadata_fsm_topic_named(service_metadata(s), r->resume.topic);
     uint64_t coordinator = service_internal_group(s, r->resume.group);
-    uint64_t deadline_ms = service_deadline_ms(s, QUEUE_RESUME_MS);
+
     r->sent_ms = service_wall_ms(s);
+    r->requests++;
     service_queues_publish(s); /* the partition must know if the topic has just been replaced */
     const struct metadata_partition *own = metadata_fsm_partition_of_group(service_metadata(s), r->resume.raft_group);
     if (topic == NULL && own != NULL) { /* only resets count then, but the request must name some topic */
@@ -94,6 +108,19 @@ void queue_find_resume(void *service, struct queue_resume *resume)
     request.resume = &wanted;
     task_call(t,
               &(struct peer_call){
-                  .name = PEER_TOPIC_OFFSETS, .request = &request, .group = coordinator, .deadline_ms = deadline_ms},
+                  .name = PEER_TOPIC_OFFSETS, .request = &request, .group = coordinator, .deadline_ms = r->deadline_ms},
               resume_received);
+}
+
+void queue_find_resume(void *service, struct queue_resume *resume)
+{
+    static const struct task_kind kind = {.size = sizeof(struct resuming)};
+    struct task *t = task_new(service, &kind);
+
+    if (t != NULL) {
+        *(struct resuming *)t->state =
+            (struct resuming){.resume = *resume, .deadline_ms = service_deadline_ms(service, QUEUE_RESUME_MS)};
+        ask_coordinator(t);
+    }
+    free(resume);
 }

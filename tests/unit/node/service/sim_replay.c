@@ -449,6 +449,39 @@ static void a_report_is_not_dated_by_an_earlier_leader_whose_clock_is_ahead(void
     door_close(&d);
 }
 
+/* The coordinator's times are corrected by when the request seems to have arrived. */
+static void a_slow_request_does_not_date_a_commit_before_its_report(void **state)
+{
+    open_cluster(1, 0);
+    failed_in = "t";
+    is_final = false;
+    require(door_create_topic(&d, "t", 1, NODES, &topic) == 0, "t", "it cannot be created");
+    enable_retries();
+    join();
+    current = 10;
+    report("");
+    door_run(&d, SETTLE_MS);
+    if (door_leader(&d, &failed, 0) == coordinator_of("g")) {
+        hand_over(leader_partition(&failed)->replica.id);
+        door_run(&d, 200);
+    }
+    struct sim_node *leader = d.nodes[door_leader(&d, &failed, 0) - 1].machine;
+    struct sim_node *coordinator = d.nodes[coordinator_of("g") - 1].machine;
+    assert_ptr_not_equal(leader, coordinator);
+    sim_node_set_clock(leader, 3000, 0);
+    set_config("group.g.retries.enable", "false");
+    door_run(&d, 1000);
+    report("");
+    commit(&topic, current + 1, MEMBER, 0);
+    sim_net_slow(d.world, leader, coordinator, 300 * SIM_MS);
+    set_config("group.g.retries.enable", "true");
+    door_run(&d, 100);
+    sim_net_slow(d.world, leader, coordinator, 0);
+    door_run(&d, 4 * SETTLE_MS);
+    require(end_of(&retry) == 1, "a slow request", "the repeated report was not dropped");
+    door_close(&d);
+}
+
 /* ---- topics that are replaced or renamed ------------------------------------------------------------------------- */
 
 static struct ledger {
@@ -627,6 +660,7 @@ int main(int argc, char **argv)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(every_failure_gets_one_retry),
         cmocka_unit_test(a_report_is_not_dated_by_an_earlier_leader_whose_clock_is_ahead),
+        cmocka_unit_test(a_slow_request_does_not_date_a_commit_before_its_report),
         cmocka_unit_test(every_record_is_redriven_once)};
 
     first_seed = argc > 1 ? strtoull(argv[1], NULL, 10) : first_seed;
