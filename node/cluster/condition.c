@@ -17,7 +17,8 @@
 
 /* A link has two ends. The fault is taken to be at the end that has it with most of its peers, which needs two peers. A
  * second stall shows that a new connection has not helped. The fault can also keep a closed connection from coming
- * back, because a TLS handshake fills packets. So the second peer may be one that is not heard, unless it has stopped.
+ * back, because a TLS handshake fills packets. So the second peer may be one that is not heard, if its port accepts
+ * connections.
  */
 static uint32_t judge_stuck_links(const struct cluster *c)
 {
@@ -28,10 +29,9 @@ static uint32_t judge_stuck_links(const struct cluster *c)
     bool has_unheard_peer = false;
 
     for (uint32_t i = 0; i < metadata_fsm_nodes(m); i++) {
-        uint32_t node = metadata_fsm_node_at(m, i)->node;
-        struct transport_quality q = transport_peer_quality(c->transport, node);
+        struct transport_quality q = transport_peer_quality(c->transport, metadata_fsm_node_at(m, i)->node);
 
-        has_unheard_peer |= node != c->node && !q.is_heard && !q.is_stopped && !MUTANT(STUCK_NEEDS_TWO_HEARD);
+        has_unheard_peer |= !q.is_heard && q.has_accepted && !MUTANT(STUCK_NEEDS_TWO_HEARD);
         if (q.is_heard) {
             uint32_t stalls = MAX(q.stalls_out, q.stalls_in);
             heard++;

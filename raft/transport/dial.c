@@ -45,6 +45,7 @@ static void on_connect(struct env *env, void *data, int status, struct env_conn 
     }
     peer->dials[lane].attempt = NULL;
     peer->life.refused_ms = status == ERR_REFUSED ? env_now_ms(env) : 0;
+    peer->life.accepted_ms = status == 0 ? env_now_ms(env) : 0;
     if (status != 0) {
         peer->tried = true;
         peer->failed_handshakes = 0;

@@ -119,6 +119,7 @@ struct life {
     bool is_sure;
     uint64_t boot;      /* of the process that was met */
     uint64_t refused_ms; /* when its port last refused a connection; 0: the last attempt ended otherwise */
+    uint64_t accepted_ms; /* likewise, when it last accepted one */
     uint64_t closed_ms; /* when its side last closed a link; 0: never */
     uint64_t ended_ms;  /* when the last link to it or from it ended */
     /* Time in which this loop stood still does not count in these two. */

@@ -20,6 +20,8 @@
 #define FLAP_SERIES_MS 60000                                /* absences with less time between them are one series */
 #define FLAP_MS 25000                                       /* after its last absence, a peer still flaps for so long */
 #define REFUSED_MS (3 * (uint64_t)TRANSPORT_BACKOFF_MAX_MS) /* a closed port refuses again within this time */
+#define ACCEPTED_MS                                                                                                    \
+    (TRANSPORT_HELLO_TIMEOUT_MS + REFUSED_MS) /* a handshake that hangs is begun again within this time */
 
 static struct link *data_link(const struct peer *peer)
 {
@@ -220,6 +222,11 @@ static bool is_stopped(const struct peer *peer)
            env_now_ms(peer->t->env) - life->refused_ms < REFUSED_MS;
 }
 
+static bool has_accepted(const struct peer *peer)
+{
+    return peer->life.accepted_ms != 0 && env_now_ms(peer->t->env) - peer->life.accepted_ms < ACCEPTED_MS;
+}
+
 /* ---- probes ---- */
 
 static void fill_lane(struct peer *peer, struct link *link)
@@ -380,6 +387,7 @@ struct transport_quality transport_peer_quality(const struct transport *t, uint3
                                       .is_lossy = q->lossy_windows >= LOSS_WINDOWS,
                                       .is_lossless = q->was_lossless,
                                       .is_stopped = is_stopped(peer),
+                                      .has_accepted = has_accepted(peer),
                                       .flaps = flaps(peer),
                                       .sees_flapping = has_report(q) && q->sees_flapping,
                                       .last_condition = q->report.condition,

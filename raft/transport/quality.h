@@ -41,6 +41,7 @@ struct transport_quality {
     bool is_lossy;            /* the urgent lane has lost 5 % of its segments, twice for 10 s */
     bool is_lossless;         /* it has lately lost less than 1 % of its packets */
     bool is_stopped;          /* its port refuses connections, and nothing suggests that a firewall does that */
+    bool has_accepted;        /* its port has lately accepted a new connection, so its process exists */
     bool flaps;               /* it has repeatedly been silent for a moment, also lately */
     bool sees_flapping;       /* it reports that of this node */
     uint32_t last_condition;  /* of its last report, however old */

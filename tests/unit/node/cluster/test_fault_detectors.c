@@ -127,7 +127,7 @@ static uint64_t now_ns(struct env *env)
 
 /* One letter for each peer. Its lane is (w)ide, (n)arrow, (m)arginal or missing (x), or probes are (g)iven up. The peer
  * is (d)egraded, down (-), or of release 0.(4) or 0.(3). Its links are (s)tuck, or have stalled only (o)nce.
- * It reports that this node (f)laps. */
+ * It reports that this node (f)laps. Or it is not heard, because its handshakes (h)ang. */
 static void set_peers(const char *kinds)
 {
     w.metadata.n_nodes = 1 + (uint32_t)strlen(kinds);
@@ -137,7 +137,8 @@ static void set_peers(const char *kinds)
         w.nodes[id].kind = kind;
         w.nodes[id].node.version_max = kind == '4' ? OLD_VERSION : METADATA_COMMAND_VERSION;
         w.nodes[id].report.degraded = kind == 'd';
-        w.nodes[id].quality.is_heard = kind != '-';
+        w.nodes[id].quality.is_heard = kind != '-' && kind != 'h';
+        w.nodes[id].quality.has_accepted = kind == 'h';
         w.nodes[id].quality.stalls_out = kind == 's' ? 2 : kind == 'o';
         w.nodes[id].quality.sees_flapping = kind == 'f';
         w.nodes[id].peer.hh.next = w.cluster.peers;
@@ -223,6 +224,8 @@ static void links_are_blamed_only_by_comparison(void **state)
         {"oo", false, TRANSPORT_PROBE_NONE, 0}, /* new connections may help */
         {"ssww", false, TRANSPORT_PROBE_NONE, 0},
         {"s-", false, TRANSPORT_PROBE_NONE, 0}, /* either end may have the fault */
+        {"sh", false, TRANSPORT_PROBE_NONE, NODE_LINKS_STUCK},
+        {"wh", false, TRANSPORT_PROBE_NONE, 0},
     };
 
     for (size_t i = 0; i < ROWS(rows); i++) {
