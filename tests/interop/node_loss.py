@@ -145,7 +145,13 @@ def drill(cluster, percent, stay_rounds):
     loss = predict(cairn, lost)
     predicted = percents(loss["nodes"], "after")
     cluster.nodes[lost].kill()
-    wait_until("healing has done what it can", lambda: has_healed(cairn, lost), LIMIT_S, 1)
+
+    def is_healed():  # there may be no moves for a moment, although more will follow
+        return has_healed(cairn, lost) and all(
+            percent >= predicted[node] - TOLERANCE_PERCENT for node, percent in fills(cairn).items() if node != lost
+        )
+
+    wait_until("healing has filled the survivors as predicted", is_healed, LIMIT_S, 1)
     healed = fills(cairn)
     ledger.await_more(stay_rounds)
     say(f"predicted {predicted}, healed {healed}; {replica_counts(cairn)[lost]} replicas are left")
