@@ -3,6 +3,8 @@
 #include <assert.h>
 #include <string.h>
 
+#include "node/service/admin/service_elect.h"
+
 struct kafka_parts_place {
     const void *in;
     void *out;
@@ -250,6 +252,10 @@ int kafka_parts(struct kafka_request *r, const struct kafka_parts_api *api)
     p->parts->n = p->n; /* the other partitions already have their answer */
     p->parts->data = p;
     p->parts->done = answered;
-    service_parts(r->service, &r->ctx, p->parts);
+    if (p->api->verb == SERVICE_ELECT_LEADER) {
+        service_elect_leaders(r->service, &r->ctx, p->parts);
+    } else {
+        service_parts(r->service, &r->ctx, p->parts);
+    }
     return 0;
 }

@@ -158,7 +158,6 @@ int service_find_readable(struct service *s, const struct service_context *ctx, 
 void service_complete_where(const struct service *s, uint64_t group, struct partition_where *where);
 void service_sweep(struct timer *timer);
 void service_end_produce(struct service *s);
-void service_elect_leaders(struct service *s, const struct service_context *ctx, struct service_parts *p);
 void service_free_produce(struct service *s);
 void service_init_waits(struct service *s);
 void service_end_waits(struct service *s);

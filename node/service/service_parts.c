@@ -123,10 +123,7 @@ void service_parts(struct service *s, const struct service_context *ctx, struct 
 
     service_enter(ctx);
     p->service = s;
-    if (p->verb == SERVICE_ELECT_LEADER) {
-        service_elect_leaders(s, ctx, p);
-        return;
-    }
+    assert(p->verb != SERVICE_ELECT_LEADER);
     p->pending = p->n + 1; /* one for this loop: answers may come inside the calls */
     for (uint32_t i = 0; i < p->n; i++) {
         struct service_part *part = &p->parts[i];

@@ -14,10 +14,7 @@ enum service_parts_verb {
     SERVICE_TRIM,     /* trim.offset. ERR_VERSION: a node is too old to know the command; ERR_REFUSED: cleanup.policy of
                        * the topic has no "delete" */
     SERVICE_DESCRIBE, /* describe.leader_only, describe.with_producers: the replica of this node */
-    /* Nothing. The partition's preferred node becomes its leader. A leader on this node hands over at once, those on
-     * other nodes do by themselves before long. ERR_EXISTS: it leads already; ERR_LEADER_NOT_READY: the preferred node
-     * is not alive; ERR_TIMEOUT: not at the deadline; without one it does not wait. */
-    SERVICE_ELECT_LEADER,
+    SERVICE_ELECT_LEADER, /* nothing. It is for service_elect_leaders(), and not for service_parts() */
 };
 
 struct service_parts;

@@ -1,4 +1,6 @@
-/* Preferred leaders: asks the present leaders to hand over, and waits until they have. */
+/* Asks the present leaders to hand over, and waits until they have. */
+#include "node/service/admin/service_elect.h"
+
 #include "node/fsm/metadata/offsets_topic.h"
 #include "node/service/service_internal.h"
 #include "node/service/task/peer.h"
@@ -157,6 +159,7 @@ void service_elect_leaders(struct service *s, const struct service_context *ctx,
     uint64_t now_ms = env_now_ms(s->env);
     uint64_t deadline_ms = ctx->deadline_ms == 0 ? now_ms : service_deadline_of(s, ctx);
 
+    service_enter(ctx);
     for (struct service_part *part = p->parts; part < p->parts + p->n; part++) {
         int status = status_of(s, find(s, &part->topic_id, part->partition));
         part->error = status == 0 ? ERR_EXISTS : status;
