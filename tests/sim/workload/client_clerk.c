@@ -173,10 +173,9 @@ static void set_up(struct hand *h)
     h->clerk->begun = true;
 }
 
-static uint64_t count_removed(struct clerk *c, const char *topic, uint32_t partition)
+static uint64_t count_removed(struct clerk *c, uint64_t group)
 {
     struct oracle *o = c->fleet->oracle;
-    uint64_t group = fleet_group(c->fleet, topic, partition);
     uint64_t n = 0;
     struct record r;
 
@@ -206,7 +205,7 @@ static void described(struct hand *h, const void *message, const struct frame *f
     for (size_t i = 0; i < m->n_queues; i++) {
         quiet = quiet && is_at_rest(c, m->queues[i]);
         if ((m->queues[i]->lost > 0 &&
-             m->queues[i]->lost > count_removed(c, m->queues[i]->topic, m->queues[i]->partition)) ||
+             m->queues[i]->lost > count_removed(c, m->queues[i]->raft_group)) ||
             (m->queues[i]->kind != QUEUE_DEAD && m->queues[i]->unfinished > c->unfinished_max)) {
             oracle_violation(c->fleet->oracle, "queues: %s has lost records, or too many", m->queues[i]->topic);
         }
