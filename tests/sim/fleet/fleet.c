@@ -28,6 +28,7 @@
 #define IDLE_LIMIT_NS (15 * SIM_S)     /* from the workload's end until nothing is outstanding */
 #define CONVERGE_LIMIT_NS (15 * SIM_S) /* until all replicas are equal */
 #define GIVE_BACK_NS (20 * SIM_S)      /* after a rolling restart, leaderships return to their nodes for this long */
+#define CONVERGE_WAITS_MAX 4           /* of that length, while restore points are still being taken */
 #define LULL_NS (5 * SIM_S)            /* after an election, followers on a crowded host learn of its commit so late */
 #define REPLACE_LIMIT_NS (60 * SIM_S)  /* until corrupt replicas have successors that know everything */
 #define CHECKED_NS (2 * SIM_S)         /* by then each partition was checked for old records */
@@ -269,14 +270,27 @@ static bool is_converged(struct fleet *c)
     return oracle_converged(c->oracle, nodes, c->n, why, sizeof why);
 }
 
-/* Restore points can follow each other so quickly that the metadata log never rests. */
+static uint64_t newest_point(const struct fleet *c)
+{
+    const struct point *newest = oracle_backup_newest(&c->backup->oracle);
+
+    return newest != NULL ? newest->self.name.point : 0;
+}
+
+/* Restore points can follow each other so quickly that the metadata log never rests. After the bucket was full, the
+ * cluster takes some more by itself, whatever the interval. */
 static bool converges_without_points(struct fleet *c)
 {
     if (c->backup == NULL) {
         return false;
     }
     c->backup->paused = true;
-    bool converged = run_until(c, is_converged, CONVERGE_LIMIT_NS);
+    bool converged = false;
+    uint64_t point = UINT64_MAX;
+    for (unsigned i = 0; i < CONVERGE_WAITS_MAX && !converged && point != newest_point(c); i++) {
+        point = newest_point(c);
+        converged = run_until(c, is_converged, CONVERGE_LIMIT_NS);
+    }
     c->backup->paused = false;
     return converged;
 }
