@@ -154,8 +154,9 @@ void fleet_once_turn(struct fleet_node *n)
 {
     struct charges *all = n->cluster->workload.charges;
     const struct partition *p = all == NULL || all->group == 0 ? NULL : fleet_partition_on(n->cluster, n->i, all->group);
+    bool may_be_ahead = sim_world_had_fast_clock(n->cluster->world) || n->cluster->params->schedule; /* see start_schedule() */
 
-    if (p != NULL && p->replica.ready && sim_world_had_fast_clock(n->cluster->world)) {
+    if (p != NULL && p->replica.ready && may_be_ahead) {
         all->leader_ms = MAX(all->leader_ms, group_entry_time(p->replica.group));
     }
     if (p != NULL && p->replica.ready && sim_world_had_slow_clock(n->cluster->world)) {

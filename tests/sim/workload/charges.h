@@ -32,7 +32,7 @@ struct charges {
     const char *topic;
     unsigned machine; /* of the payers */
     int64_t window_ms;
-    int64_t leader_ms; /* the latest entry time that a leader has had; 0 unless a clock has run fast */
+    int64_t leader_ms; /* the latest entry time that a leader has had; 0 unless a clock may have been ahead */
     int64_t behind_ms; /* the most by which a leader's entry time was behind; 0 unless a clock has run slow */
     bool refuses;
     bool by_header;
