@@ -48,6 +48,13 @@ static void respond(struct task *t)
     peer_respond_bytes(t, NULL, 0);
 }
 
+/* A node that is drained, faulty or full would only hand the leadership on again. */
+static bool may_lead(const struct service *s, const Cairn__Cluster__PreferredLeader *wanted)
+{
+    return control_node_steady(service_control(s), wanted->node) &&
+           !cluster_log_full(service_cluster(s), wanted->node, wanted->group);
+}
+
 /* A hand-over to a replica that is behind would stop the partition, so that one is left for a later request. */
 void service_handle_elect(struct task *t, void *data)
 {
@@ -59,7 +66,8 @@ void service_handle_elect(struct task *t, void *data)
     }
     for (size_t i = 0; i < m->n_leaders; i++) {
         const Cairn__Cluster__PreferredLeader *wanted = m->leaders[i];
-        if (cluster_leader_of(service_cluster(t->service), wanted->group, NULL) != service_self(t->service)) {
+        if (cluster_leader_of(service_cluster(t->service), wanted->group, NULL) != service_self(t->service) ||
+            !may_lead(t->service, wanted)) {
             continue;
         }
         transfers[i] = (struct replica_transfer){.op.run = replica_transfer_run,

@@ -8,6 +8,7 @@
 
 #include "node/fsm/cluster_features.h"
 #include "proto/kafka/messages/elect_leaders.h"
+#include "tests/unit/node/fixture/access_calls.h"
 #include "tests/unit/node/fixture/kafka_calls.h"
 
 #define PARTITIONS 12
@@ -91,6 +92,21 @@ static void a_request_without_a_timeout_still_has_its_effect(void **state)
     assert_int_equal(count_misplaced(1) + count_misplaced(2), 0);
 }
 
+static void a_drained_node_gets_no_leadership(void **state)
+{
+    Cairn__Native__DrainNodeRequest m = CAIRN__NATIVE__DRAIN_NODE_REQUEST__INIT;
+    unsigned misplaced = count_misplaced(1) + count_misplaced(2);
+    struct door_conn *c = door_connect_admin(&d, 1);
+
+    m.node = RESTARTED;
+    m.change = 1;
+    m.timeout_ms = 500;
+    assert_int_equal(access_call(c, CALL_DRAIN_NODE, &m.base), 0);
+    door_disconnect(c);
+    door_run(&d, 500);
+    assert_int_equal(elect(TIMEOUT_MS, KAFKA_ERROR_REQUEST_TIMED_OUT), misplaced);
+}
+
 static void before_finalizing_only_the_asked_node_hands_over(void **state)
 {
     unsigned elsewhere = count_misplaced(successor);
@@ -106,6 +122,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(all_leaders_hand_over, setup_current, teardown),
         cmocka_unit_test_setup_teardown(a_request_without_a_timeout_still_has_its_effect, setup_current, teardown),
+        cmocka_unit_test_setup_teardown(a_drained_node_gets_no_leadership, setup_current, teardown),
         cmocka_unit_test_setup_teardown(before_finalizing_only_the_asked_node_hands_over, setup_older, teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
