@@ -29,7 +29,7 @@ struct wal_usage wal_own_usage(const struct wal *wal)
                               .live_bytes = wal->stats.bytes_live < used ? wal->stats.bytes_live : used,
                               .total_bytes = wal->stats.bytes_total,
                               .kept_bytes = wal->kept_bytes,
-                              .queued_bytes = wal->queue_bytes,
+                              .queued_bytes = wal_queue_disk_bytes(wal),
                               .wasted_bytes = wal->carry.wasted_bytes};
 }
 

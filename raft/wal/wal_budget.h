@@ -34,7 +34,7 @@ struct wal_usage {
     uint64_t live_bytes;   /* of these: still needed */
     uint64_t total_bytes;  /* all files, including those that are kept for reuse */
     uint64_t kept_bytes;   /* wal_keep_room() */
-    uint64_t queued_bytes; /* accepted, but in no file yet */
+    uint64_t queued_bytes; /* the space for what is accepted, but in no file yet */
     uint64_t wasted_bytes; /* dead, but in files that the cleaner has failed to shrink */
 };
 

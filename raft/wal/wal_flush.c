@@ -192,8 +192,7 @@ static void switch_start(struct wal *wal)
 /* Whether the queue should go to the next file, because the current one has too little room left. */
 static bool too_little_room(const struct wal *wal, uint64_t room)
 {
-    const struct wal_file *file = wal->current;
-    uint64_t tail = file->size / 8 < WAL_FLUSH_TAIL_MIN ? file->size / 8 : WAL_FLUSH_TAIL_MIN;
+    uint64_t tail = wal_tail_bytes(wal->current->size);
 
     return room < WAL_BLOCK_SIZE || (room < tail && wal->queue_bytes + WAL_BLOCK_SIZE > room);
 }

@@ -542,6 +542,32 @@ static void what_another_log_takes_of_the_disk_counts_at_once(void **state)
     fx_free(&fx);
 }
 
+/* The compaction of several partitions can queue many files' worth of entries before the first is written. */
+static void a_long_queue_that_was_accepted_fits_on_the_disk(void **state)
+{
+    enum { WRITES_MAX = 1000, ENTRIES = 2, BYTES = 22000 };
+    struct fx_write *writes[WRITES_MAX];
+    uint32_t n = 0;
+    struct fx fx;
+
+    fx_init(&fx, 36);
+    sim_node_set_disk_size(fx.node, 24u << 20);
+    fx_open(&fx);
+    fx_create(&fx, 1, 11, true);
+    fx_settle(&fx);
+    for (; wal_accepts_in_reserve(fx.wal, WAL_SHARE_EXTRACT) == 0; n++) {
+        assert_true(n < WRITES_MAX);
+        writes[n] = fx_append_start(&fx, 1, 1 + n * ENTRIES, ENTRIES, 1, BYTES);
+    }
+    assert_in_range(fx_stats(&fx).queue_bytes, 18u << 20, 24u << 20);
+    fx_settle(&fx);
+    for (uint32_t i = 0; i < n; i++) {
+        assert_true(writes[i]->done);
+        fx_write_free(writes[i]);
+    }
+    fx_free(&fx);
+}
+
 /* Files of other programs may fill the disk. The node can still start, vote and free space. */
 static void neither_starting_nor_freeing_needs_new_space(void **state)
 {
@@ -839,6 +865,7 @@ int main(void)
         cmocka_unit_test(a_full_disk_refuses_and_recovers),
         cmocka_unit_test(a_log_that_has_used_up_its_files_still_starts),
         cmocka_unit_test(what_another_log_takes_of_the_disk_counts_at_once),
+        cmocka_unit_test(a_long_queue_that_was_accepted_fits_on_the_disk),
         cmocka_unit_test(neither_starting_nor_freeing_needs_new_space),
         cmocka_unit_test(a_log_that_waits_for_space_closes_without_its_queue),
         cmocka_unit_test(a_full_disk_uses_the_spare_file_although_many_groups_ask_for_a_larger_one),
