@@ -150,12 +150,26 @@ static void start_once(struct fleet *c)
     start_payers(c, c->workload.charges, &client_payer);
 }
 
+/* A leader advances the peers' clocks by its own, for as long as their last measurement counts. */
+static void allow_for_fast_leader(const struct fleet_node *n, struct timeouts *all)
+{
+    const struct partition *p = all->groups[0] == 0 ? NULL : fleet_partition_on(n->cluster, n->i, all->groups[0]);
+    int64_t gain_ms = (int64_t)(sim_node_clock_gain_ns(n->machine) / SIM_MS);
+
+    if (p != NULL && p->replica.ready) {
+        all->tolerance_ms = MAX(all->tolerance_ms, MIN(gain_ms, TRANSPORT_CLOCK_MS));
+    }
+}
+
 void fleet_once_turn(struct fleet_node *n)
 {
     struct charges *all = n->cluster->workload.charges;
     const struct partition *p = all == NULL || all->group == 0 ? NULL : fleet_partition_on(n->cluster, n->i, all->group);
     bool may_be_ahead = sim_world_had_fast_clock(n->cluster->world) || n->cluster->params->schedule; /* see start_schedule() */
 
+    if (n->cluster->workload.schedules != NULL) {
+        allow_for_fast_leader(n, n->cluster->workload.schedules->timeouts);
+    }
     if (p != NULL && p->replica.ready && may_be_ahead) {
         all->leader_ms = MAX(all->leader_ms, group_entry_time(p->replica.group));
     }
