@@ -191,7 +191,7 @@ static bool all_have_caught_up(const struct full *f)
                 return false;
             }
             group_info(p->replica.group, &info);
-            if (is_behind(f->fleet, p, &info)) {
+            if (info.last == 0 || is_behind(f->fleet, p, &info)) { /* 0: it is still loading */
                 return false;
             }
             check_readable(f, p, &info);

@@ -12,6 +12,7 @@
 #include "node/fsm/partition/erasure.h"
 #include "node/fsm/queue/queue.h"
 #include "node/shard/partition/partition_internal.h"
+#include "raft/group/internal.h"
 #include "raft/wal/wal_internal.h"
 #include "tests/sim/oracle/oracle_check.h"
 #include "tests/sim/oracle/oracle_history.h"
@@ -280,7 +281,10 @@ void oracle_erasure_check_replica(struct oracle *o, const struct partition *p)
         ORACLE_CHECK(o, p->index.extract.end <= partition_fsm_last_stable(p->fsm),
                      "erasure: the extract of group %" PRIu64 " has an open transaction", p->replica.id);
     }
-    if (c->partition == p && p->plain_end > 0 && c->written_bytes == 0 && p->settings.compaction.segment_bytes == 0) {
+    /* A copy from the leader takes the ticket, and the pass then writes nothing. */
+    bool is_passing = c->partition == p && c->ticket == p->replica.group->extracts.ticket;
+
+    if (is_passing && p->plain_end > 0 && c->written_bytes == 0 && p->settings.compaction.segment_bytes == 0) {
         ORACLE_CHECK_RARE("few runs replace their extracts whole", o,
                           (int64_t)p->replica.shard->wal->announced_bytes >= compactor_copy_bytes(p, p->plain_end),
                           "erasure: no room is kept for the plain pass of group %" PRIu64, p->replica.id);
