@@ -188,6 +188,10 @@ bool wal_disk_has_room(const struct wal *wal, uint64_t bytes);
 bool wal_takes_at_once(const struct wal *wal, uint64_t bytes);
 /* Whether the extract that wal_keep_room() has announced could follow all queued writes. */
 bool wal_has_kept_room(const struct wal *wal);
+/* Whether the log's files and the disk can take @bytes after the queue, with the whole reserve. A write that does not fit
+ * blocks the queue, and with it the DROP records that would free space (I8). */
+bool wal_fits_on_disk(const struct wal *wal, uint64_t bytes);
+bool wal_cleaner_fits_on_disk(const struct wal *wal); /* the same for the files that the cleaner needs */
 /* Another program has taken the reserve, but the log's own files still have room for small writes. */
 bool wal_has_last_room(const struct wal *wal);
 

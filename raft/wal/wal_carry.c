@@ -37,8 +37,9 @@ static unsigned percent_worth(const struct wal_space *space)
 static bool is_fresh_copy(const struct wal_file *file, unsigned live_percent)
 {
     uint64_t least_gain_bytes = file->size / 100 * (100 - live_percent);
+    uint64_t checkpoint_bytes = MUTANT(CLEANER_COPIES_CHECKPOINTS) ? 0 : file->fresh_end;
 
-    return file->carried_bytes > file->size / 2 &&
+    return file->carried_bytes > (file->size - checkpoint_bytes) / 2 &&
            file->carried_bytes + file->other_bytes < file->live_bytes + least_gain_bytes;
 }
 
@@ -126,9 +127,27 @@ static void take(struct wal *wal, struct wal_file *file)
     wal->carry.active = true;
 }
 
+/* A full disk reuses files of the usual size, even if the checkpoint has outgrown them. They then hold little, and the
+ * copy of a fuller file would take more space than it frees. */
+static unsigned percent_that_shrinks(const struct wal *wal)
+{
+    uint64_t size = wal_file_size_due(wal);
+
+    if (wal_disk_free(wal) < size && !MUTANT(CLEANER_IGNORES_CHECKPOINTS)) {
+        size = wal->params.file_size_bytes;
+    }
+    return (unsigned)((size - MIN(size, wal_file_head_bytes(wal))) * WAL_CLEAN_LIVE_COPY / size);
+}
+
+/* Other writes come between its steps, and each flush is padded. */
+static bool copy_fits_on_disk(const struct wal *wal, uint64_t bytes)
+{
+    return wal_fits_on_disk(wal, 2 * bytes) || MUTANT(CLEANER_FILLS_DISK);
+}
+
 static void choose_emptiest(struct wal *wal, const struct wal_space *space, uint64_t now_ms)
 {
-    unsigned percent = percent_worth(space);
+    unsigned percent = MIN(percent_worth(space), percent_that_shrinks(wal));
     uint64_t bytes = 0;
 
     for (uint32_t n = 0; n < WAL_CARRY_FILES_MAX; n++) {
@@ -140,7 +159,8 @@ static void choose_emptiest(struct wal *wal, const struct wal_space *space, uint
                 best = file;
             }
         }
-        if (best == NULL || (n > 0 && bytes + best->live_bytes > batch_bytes(wal, space))) {
+        if (best == NULL || (n > 0 && bytes + best->live_bytes > batch_bytes(wal, space)) ||
+            !copy_fits_on_disk(wal, bytes + best->live_bytes)) {
             return;
         }
         bytes += best->live_bytes;

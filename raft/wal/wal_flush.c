@@ -203,7 +203,29 @@ static uint64_t kept_for_starts(const struct wal *wal)
     if (wal->next != NULL || wal->n_ready > 0 || wal->disk_free >= wal->params.file_size_bytes) {
         return 0;
     }
-    return MIN(4 * wal_start_bytes(wal), MIN(wal->params.file_size_bytes / 8, wal->current->size / 2));
+    return MIN(wal_end_for_starts(wal), wal->current->size / 2);
+}
+
+/* The size of a flush that ends with the first DROP record of the queue. 0: there is none within @room bytes. */
+static uint64_t bytes_to_drop(const struct wal *wal, uint64_t room)
+{
+    uint64_t bytes = sizeof(struct wal_disk_flush) + sizeof(struct wal_disk_groups);
+
+    list_for_each (node, &wal->queue) {
+        struct wal_write *write = list_entry(node, struct wal_write, link);
+
+        bytes += wal_record_size(sizeof(struct wal_disk_state)) + sizeof(struct wal_disk_group);
+        for (uint32_t i = wal_write_impl(write)->cursor; i < write->n_entries; i++) {
+            bytes += wal_entry_size(write->entries[i]->length);
+        }
+        if (bytes > room || MUTANT(DROP_WAITS_FOR_FILE)) {
+            break;
+        }
+        if (wal_write_impl(write)->op == WAL_OP_DROP) {
+            return wal_round_up(bytes, WAL_BLOCK_SIZE);
+        }
+    }
+    return 0;
 }
 
 static void flush_next(struct wal *wal, uint16_t flags, bool may_inline)
@@ -212,10 +234,14 @@ static void flush_next(struct wal *wal, uint16_t flags, bool may_inline)
     uint64_t kept = kept_for_starts(wal) / WAL_BLOCK_SIZE * WAL_BLOCK_SIZE;
     uint64_t room = file->size > file->end + kept ? file->size - file->end - kept : 0;
     uint64_t limit = kept > 0 ? room / 2 : room; /* a start also copies the last flush */
+    bool is_at_end = kept > 0 && too_little_room(wal, room);
+    uint64_t drop_bytes = is_at_end ? bytes_to_drop(wal, file->size - MIN(file->size, file->end)) : 0;
     bool fresh = file->end == file->fresh_end;
     struct wal_plan plan;
 
-    if ((!fresh && too_little_room(wal, room)) || ((file->rotten || wal_is_purged(wal, file->sequence)) && wal->next != NULL)) {
+    if (drop_bytes > 0) {
+        room = limit = drop_bytes; /* also from the kept end: this frees the file that the rest waits for */
+    } else if ((!fresh && too_little_room(wal, room)) || ((file->rotten || wal_is_purged(wal, file->sequence)) && wal->next != NULL)) {
         switch_start(wal);
         return;
     }

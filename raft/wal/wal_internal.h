@@ -494,10 +494,14 @@ void wal_file_unpin(struct wal *wal, struct wal_file *file);
 void wal_reclaim(struct wal *wal);
 void wal_dropped(struct wal *wal, struct wal_file *file);
 
+/* wal_room.c */
+uint64_t wal_file_head_bytes(const struct wal *wal);  /* the header and the checkpoints of the next file */
+uint64_t wal_tail_bytes(uint64_t file_bytes);         /* the end of a file that a large queue leaves unused */
+uint64_t wal_end_for_starts(const struct wal *wal);   /* what is kept of a file that no other can follow */
+uint64_t wal_queue_disk_bytes(const struct wal *wal); /* the space that the queue will take in files */
+
 /* wal_pool.c */
 uint64_t wal_file_size_due(const struct wal *wal); /* of the next new file */
-uint64_t wal_tail_bytes(uint64_t file_bytes);      /* the end of a file that a large queue leaves unused */
-uint64_t wal_queue_disk_bytes(const struct wal *wal); /* the space that the queue will take in files */
 uint64_t wal_start_bytes(const struct wal *wal);   /* the smallest fresh file, without the copy of the last flush */
 void wal_prepare_next(struct wal *wal);
 uint32_t wal_ready_max(const struct wal *wal); /* how many files are kept for later */

@@ -235,7 +235,7 @@ static void prepare(struct wal *wal, uint64_t size, bool reuses, bool is_last_re
 static void prepare_smaller(struct wal *wal, uint64_t free_bytes)
 {
     uint64_t usual = wal->params.file_size_bytes;
-    uint64_t least = WAL_BLOCK_SIZE + 2 * (uint64_t)wal_checkpoint_size(wal->n_slots, wal->n_streamed) + usual / 2;
+    uint64_t least = wal_file_head_bytes(wal) + usual / 2;
 
     if (!release_purged(wal)) {
         return;
@@ -269,6 +269,7 @@ static void prepare_complete(struct wal_job *base)
     wal->stats.bytes_total += job->size;
     wal->stats.files_recycled += !job->make;
     wal->next = job->file;
+    wal->carry_due = true; /* a copy may have waited for this file */
     job->file = NULL;
     if (wal->stalled) {
         wal->stalled = false;
@@ -285,25 +286,6 @@ uint64_t wal_file_size_due(const struct wal *wal)
     uint64_t least = WAL_BLOCK_SIZE + 8 * (uint64_t)wal_checkpoint_size(wal->n_slots, wal->n_streamed);
 
     return least > wal->params.file_size_bytes ? least : wal->params.file_size_bytes;
-}
-
-uint64_t wal_tail_bytes(uint64_t file_bytes)
-{
-    return MIN(file_bytes / 8, WAL_FLUSH_TAIL_MIN);
-}
-
-/* I8: with small files, their overhead can exceed the rest of the reserve. The disk would then fill before the DROP
- * records at the end of the queue are written. */
-uint64_t wal_queue_disk_bytes(const struct wal *wal)
-{
-    if (wal->queue_bytes < wal->params.file_size_bytes || MUTANT(QUEUE_HAS_NO_OVERHEAD)) {
-        return wal->queue_bytes;
-    }
-    uint64_t size = wal_file_size_due(wal);
-    uint64_t overhead =
-        WAL_BLOCK_SIZE + 2 * (uint64_t)wal_checkpoint_size(wal->n_slots, wal->n_streamed) + wal_tail_bytes(size);
-
-    return wal->queue_bytes + wal->queue_bytes / (size - overhead) * overhead;
 }
 
 uint64_t wal_start_bytes(const struct wal *wal)

@@ -43,6 +43,7 @@ enum wal_clean {
     WAL_CLEAN_LIVE = 25,        /* ... the files of which at most so much is live */
     WAL_CLEAN_LIVE_FULL = 85,   /* the same from WAL_LEVEL_CLEAN on: copies do not count on the rest of fuller files */
     WAL_CLEAN_LIVE_MOST = 97,   /* the same from WAL_LEVEL_CLEAN_MORE on, and after wal_make_room() */
+    WAL_CLEAN_LIVE_COPY = 95,   /* how full its copies get at best, not counting the checkpoints */
     WAL_CLEAN_DEAD_BEHIND = 20, /* producers wait at WAL_LEVEL_BEHIND only if so much of the limit is dead */
 };
 

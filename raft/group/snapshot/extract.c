@@ -383,7 +383,8 @@ static enum wal_share share_of(const struct group *g)
 
 bool group_extract_has_room(const struct group *g)
 {
-    return wal_accepts_in_reserve(g->host->wal, share_of(g)) == 0;
+    return wal_accepts_in_reserve(g->host->wal, share_of(g)) == 0 &&
+           (wal_cleaner_fits_on_disk(g->host->wal) || MUTANT(EXTRACT_FILLS_DISK));
 }
 
 void group_extract_exceed_limit(struct group *g, uint64_t ticket)
@@ -391,14 +392,30 @@ void group_extract_exceed_limit(struct group *g, uint64_t ticket)
     g->extracts.unlimited_ticket = ticket;
 }
 
+/* The last step that a share admits can be larger than the rest of a small reserve. */
+static bool fits_on_disk(const struct group *g, struct entry *const *entries, uint32_t n)
+{
+    uint64_t bytes = 0;
+
+    for (uint32_t i = 0; i < n; i++) {
+        bytes += entry_log_bytes(entries[i]->length);
+    }
+    return wal_fits_on_disk(g->host->wal, bytes) || MUTANT(EXTRACT_FILLS_DISK);
+}
+
 int group_extract_add(struct group *g, uint64_t ticket, struct entry *const *entries, uint32_t n)
 {
-    int rv = may_write(g, ticket) ? wal_accepts_in_reserve(g->host->wal, share_of(g)) : ERR_BUSY;
-
-    if (rv == ERR_NO_SPACE && ticket == g->extracts.unlimited_ticket && wal_disk_has_room(g->host->wal, 0)) {
-        rv = 0;
+    if (!may_write(g, ticket)) {
+        return ERR_BUSY;
     }
-    return rv != 0 || n == 0 ? rv : append(g, last_index(&g->extracts) + 1, entries, n);
+    /* A merge claims its room for a whole piece. Failing within one would give up the segment, and begin it again. */
+    bool has_room = install_merges(g) || group_extract_has_room(g) ||
+                    (ticket == g->extracts.unlimited_ticket && wal_disk_has_room(g->host->wal, 0));
+
+    if (!has_room || !fits_on_disk(g, entries, n)) {
+        return ERR_NO_SPACE;
+    }
+    return n == 0 ? 0 : append(g, last_index(&g->extracts) + 1, entries, n);
 }
 
 int group_extract_end(struct group *g, uint64_t ticket, const struct group_extract *extract)

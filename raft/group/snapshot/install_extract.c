@@ -221,6 +221,9 @@ static int merge_entries(struct group *g, const struct state_message *m, struct 
     struct group_extracts *x = &g->extracts;
     int rv = (int64_t)extract_added(g) < 0 ? extract_begin_from(g, (struct extract_source){0}) : 0;
 
+    if (!MUTANT(MERGE_LOSES_ITS_SHARE)) {
+        x->merge.ticket = x->ticket; /* the next segment has a new one */
+    }
     x->merge.next = m->part;
     for (size_t i = 0; i < n && rv == 0 && !x->ending; i++) {
         bool is_end = entries[i]->index == m->index;

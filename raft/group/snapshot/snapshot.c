@@ -347,13 +347,22 @@ int group_state_part(struct group *g, const uint8_t *data, size_t size, bool las
     return last ? finish(g) : 0;
 }
 
+/* The state is written in one go, and is probably as large as before. */
+static bool fits_on_disk(const struct group *g)
+{
+    uint64_t bytes = MAX(newest(&g->snapshots).bytes, g->snapshots.transient_bytes);
+
+    return wal_fits_on_disk(g->host->wal, bytes + bytes / snapshots_part_bytes(g) * entry_log_bytes(0)) ||
+           MUTANT(SNAPSHOT_FILLS_DISK);
+}
+
 static void begin(struct group *g)
 {
     struct core_snapshot_meta meta;
     struct state_head *head = NULL;
 
     g->snapshots.take_index = 0;
-    if (core_snapshot_meta(g->core, g->applied, &meta) == 0) {
+    if (fits_on_disk(g) && core_snapshot_meta(g->core, g->applied, &meta) == 0) {
         head = calloc(1, sizeof(*head) - core_config_unused_bytes(&meta.config));
     }
     if (head == NULL) {

@@ -5,6 +5,7 @@
 
 #include "proto/base/cursor.h"
 #include "raft/group/internal.h"
+#include "raft/group/snapshot/cut.h"
 #include "raft/wal/wal_stats.h"
 
 static const struct group_snapshot_limits small = {.min_bytes = 4096, .state_percent = 10};
@@ -488,6 +489,31 @@ static void a_transient_state_postpones_snapshots_but_not_for_ever(void **state)
     scene_free(s);
 }
 
+static void ask_for_large_snapshot(struct env *env, void *data)
+{
+    struct group *g = data;
+
+    group_set_transient_bytes(g, 100u << 20);
+    assert_int_equal(group_cut_after(g, g->applied), 0);
+}
+
+static void a_snapshot_waits_until_the_disk_can_take_it(void **state)
+{
+    struct scene *s = scene_with_snapshots(1, &small, UINT64_MAX);
+    struct mgroup *leader = scene_leader(s, 0);
+    uint32_t node = leader->member->node;
+
+    put_many(s, leader, 1, 2);
+    for (uint64_t fits = 0; fits <= 1; fits++) {
+        sim_node_set_disk_size(s->machines[node], sim_node_disk_used(s->machines[node]) + ((fits ? 200u : 50u) << 20));
+        sim_world_run_for(s->world, 2 * SIM_S);
+        assert_true(sim_node_call(s->machines[node], ask_for_large_snapshot, leader->g));
+        sim_world_run_for(s->world, SIM_S);
+        assert_int_equal(scene_stats(s, node).snapshots, fits);
+    }
+    scene_free(s);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -507,6 +533,7 @@ int main(void)
         cmocka_unit_test(cuts_keep_the_size_of_the_log_right),
         cmocka_unit_test(no_snapshot_is_taken_before_the_newest_one),
         cmocka_unit_test(a_transient_state_postpones_snapshots_but_not_for_ever),
+        cmocka_unit_test(a_snapshot_waits_until_the_disk_can_take_it),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

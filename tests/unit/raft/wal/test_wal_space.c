@@ -637,6 +637,36 @@ static void a_log_that_has_used_up_its_files_still_starts(void **state)
     fx_free(&fx);
 }
 
+static void a_file_is_freed_when_only_the_kept_end_is_left(void **state)
+{
+    uint64_t next = 1;
+    struct fx fx;
+
+    fx_init(&fx, 47);
+    fx_open(&fx);
+    fx_create(&fx, 1, 11, true);
+    fx_create(&fx, 2, 12, true);
+    fx_append(&fx, 1, 1, 150, 1, 5000);
+    fx_settle(&fx);
+    sim_node_set_disk_size(fx.node, sim_node_disk_used(fx.node));
+    fx_settle(&fx);
+    while (fx.wal->next != NULL || fx.wal->preparing || fx.wal->n_ready > 0 ||
+           fx.wal->current->end + wal_end_for_starts(fx.wal) + WAL_BLOCK_SIZE < fx.wal->current->size) {
+        fx_append(&fx, 2, next++, 1, 1, 3800);
+    }
+    fx_trim(&fx, 1, 151);
+    fx_settle(&fx);
+
+    struct fx_write *w = fx_append_start(&fx, 2, next, 10, 1, 5000);
+    fx_settle(&fx);
+    assert_true(w->done);
+    fx_write_free(w);
+    fx_reopen(&fx);
+    assert_int_equal(fx.recovery.groups_damaged, 0);
+    fx_assert_log(&fx, 2, 1, next + 9);
+    fx_free(&fx);
+}
+
 static void a_log_that_waits_for_space_closes_without_its_queue(void **state)
 {
     struct fx_write *w;
@@ -867,6 +897,7 @@ int main(void)
         cmocka_unit_test(what_another_log_takes_of_the_disk_counts_at_once),
         cmocka_unit_test(a_long_queue_that_was_accepted_fits_on_the_disk),
         cmocka_unit_test(neither_starting_nor_freeing_needs_new_space),
+        cmocka_unit_test(a_file_is_freed_when_only_the_kept_end_is_left),
         cmocka_unit_test(a_log_that_waits_for_space_closes_without_its_queue),
         cmocka_unit_test(a_full_disk_uses_the_spare_file_although_many_groups_ask_for_a_larger_one),
         cmocka_unit_test(dead_files_are_freed_although_no_file_of_the_due_size_fits),
