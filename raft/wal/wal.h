@@ -192,6 +192,8 @@ bool wal_has_kept_room(const struct wal *wal);
  * blocks the queue, and with it the DROP records that would free space (I8). */
 bool wal_fits_on_disk(const struct wal *wal, uint64_t bytes);
 bool wal_cleaner_fits_on_disk(const struct wal *wal); /* the same for the files that the cleaner needs */
+/* Whether the log has so many groups that its files must be larger than file_size_bytes. */
+bool wal_has_large_checkpoint(const struct wal *wal);
 /* Another program has taken the reserve, but the log's own files still have room for small writes. */
 bool wal_has_last_room(const struct wal *wal);
 

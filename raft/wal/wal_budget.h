@@ -20,6 +20,7 @@ struct wal_budget {
     _Atomic uint64_t queued_bytes;
     _Atomic uint64_t wasted_bytes;
     _Atomic uint64_t cleaning_until_ms; /* until then, the cleaner of some log counts as busy */
+    _Atomic uint64_t stalled_until_ms;  /* until then, some log waits for a file with which it could free space */
     _Atomic uint64_t flushed_bytes;     /* by all logs, since the start */
     _Atomic uint64_t rewritten_bytes;   /* of these, only to make runs longer */
     _Atomic uint64_t replayed_bytes;    /* that consumers have read from the disk */

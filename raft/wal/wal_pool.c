@@ -1,6 +1,7 @@
 /* Prepares files before they are needed, so that an acknowledgement never waits for the file system, and recycles old
  * files where possible, because rewriting a file is twice as fast as filling a new one. */
 #include <assert.h>
+#include <stdatomic.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -290,7 +291,7 @@ uint64_t wal_file_size_due(const struct wal *wal)
 
 uint64_t wal_start_bytes(const struct wal *wal)
 {
-    return WAL_FILE_SIZE_MIN + 8 * (uint64_t)wal_checkpoint_size(wal->n_slots, wal->n_streamed);
+    return WAL_FILE_SIZE_MIN + wal_file_head_bytes(wal);
 }
 
 static void prepare(struct wal *wal, uint64_t size, bool reuses, bool is_last_resort)
@@ -371,6 +372,21 @@ uint32_t wal_ready_max(const struct wal *wal)
     return used < WAL_READY_FILES_MAX ? used : WAL_READY_FILES_MAX;
 }
 
+/* The cleaner needs a file before it frees any. Only the recycled files of other logs can give it one (I8). */
+static void ask_others_for_space(struct wal *wal)
+{
+    struct wal_usage own = wal_own_usage(wal);
+
+    if (wal->stalled && wal->disk_free < wal_file_size_due(wal) && own.live_bytes < own.used_bytes / 100 * WAL_CLEAN_LIVE_FULL) {
+        atomic_store_explicit(&wal->params.budget->stalled_until_ms, env_now_ms(wal->env) + (2 * (uint64_t)WAL_TICK_MS), memory_order_relaxed);
+    }
+}
+
+static bool another_log_needs_space(const struct wal *wal)
+{
+    return !wal->stalled && env_now_ms(wal->env) < atomic_load_explicit(&wal->params.budget->stalled_until_ms, memory_order_relaxed) && !MUTANT(STALLED_LOG_GETS_NO_FILES);
+}
+
 /* Whether the log keeps too many files for reuse. Their space may soon be needed by another log of the directory, or by
  * the file that each start makes. The reserves give time until they are deleted. If only the disk is short, the first
  * few stay, as the room for a full disk, until that needs a larger file than they are. */
@@ -379,7 +395,7 @@ static bool has_too_many_ready(const struct wal *wal)
     if (wal->n_ready <= WAL_SPARE_FILES || MUTANT(SPACE_HELD_BY_READY_FILES)) {
         return false;
     }
-    return wal_budget_is_allocated(wal, 0) || (wal->disk_free < wal_file_size_due(wal) && !may_take_ready(wal)) ||
+    return wal_budget_is_allocated(wal, 0) || another_log_needs_space(wal) || (wal->disk_free < wal_file_size_due(wal) && !may_take_ready(wal)) ||
            (wal->params.budget->n_logs > 1 && wal->n_ready > WAL_READY_FILES_MIN &&
             wal->disk_free < 2 * wal->params.reserve_bytes + wal_budget_usage(wal).kept_bytes);
 }
@@ -491,6 +507,7 @@ void wal_tick_fire(struct timer *timer)
     wal->appended_bytes = 0;
     wal_read_cache_expire(wal, WAL_PREFETCH_KEEP_MS);
     wal_budget_publish(wal, true);
+    ask_others_for_space(wal);
     sample_start(wal);
     (void)wal_witness_write(wal);
     wal_prepare_next(wal);

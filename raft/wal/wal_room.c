@@ -52,6 +52,11 @@ bool wal_cleaner_fits_on_disk(const struct wal *wal)
     return wal_fits_on_disk(wal, 2 * usable_bytes(wal));
 }
 
+bool wal_has_large_checkpoint(const struct wal *wal)
+{
+    return wal_file_size_due(wal) > wal->params.file_size_bytes;
+}
+
 uint64_t wal_end_for_starts(const struct wal *wal)
 {
     return MIN(4 * wal_start_bytes(wal), wal->params.file_size_bytes / 8);

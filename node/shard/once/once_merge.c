@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "node/shard/once/once_internal.h"
+#include "proto/base/mutant.h"
 #include "raft/wal/wal.h"
 
 /* Which ranges there are must be the same on all replicas, and so in all versions of the program. */
@@ -213,9 +214,11 @@ static void begin_seal(struct partition *p, const struct once_state *s, uint64_t
     }
 }
 
-/* One file of each size is written at a time, and only if it leaves room for records. */
+/* One file of each size is written at a time, and only if it leaves room for records. But each file is also a row in
+ * the log's checkpoint. Once that makes the log's own files grow, merges free space, and may use the reserve (I8). */
 static bool may_merge(const struct partition *p, uint64_t values, uint64_t bytes)
 {
+    const struct wal *wal = p->replica.shard->wal;
     struct wal_space space;
 
     for (const struct sealed_file *f = sealed_files(p->replica.group); f != NULL; f = f->next) {
@@ -223,8 +226,10 @@ static bool may_merge(const struct partition *p, uint64_t values, uint64_t bytes
             return false;
         }
     }
-    wal_space(p->replica.shard->wal, &space);
-    return space.used_bytes + 2 * bytes <= space.limit_bytes;
+    wal_space(wal, &space);
+    return space.used_bytes + 2 * bytes <= space.limit_bytes ||
+           (wal_has_large_checkpoint(wal) && wal_fits_in_reserve(wal, WAL_SHARE_SEALED, 2 * bytes) &&
+            !MUTANT(SEALED_FILES_FILL_CHECKPOINT));
 }
 
 /* Merge @first with the files after it, if together they make a file of the next size. */

@@ -189,8 +189,10 @@ void sealed_delete_all(struct group_host *host, uint64_t group)
 
 static int may_write(const struct group *g)
 {
-    return g->state != GROUP_OPEN || g->fail_err != 0 ? ERR_BUSY
-                                                      : wal_accepts_in_reserve(g->host->wal, WAL_SHARE_SEALED);
+    if (g->state != GROUP_OPEN || g->fail_err != 0) {
+        return ERR_BUSY;
+    }
+    return wal_cleaner_fits_on_disk(g->host->wal) ? wal_accepts_in_reserve(g->host->wal, WAL_SHARE_SEALED) : ERR_NO_SPACE;
 }
 
 static int create_log(struct group *g, const struct sealed_file *f)

@@ -372,6 +372,31 @@ static void the_cleaner_rests_if_copying_frees_nothing(void **state)
     fx_free(&fx);
 }
 
+/* Checkpoints take a quarter of each file. One entry fits beside them, and fills less than half of the file. */
+static void the_cleaner_rests_if_large_checkpoints_leave_its_copies_half_empty(void **state)
+{
+    struct wal_space space;
+    uint64_t i = 1;
+    struct fx fx;
+
+    fx_init(&fx, 42);
+    fx.params.size_max_bytes = fx.params.reserve_bytes + 30 * fx.params.file_size_bytes;
+    fx_open(&fx);
+    for (uint64_t group = 1; !wal_has_large_checkpoint(fx.wal); group++) {
+        fx_create(&fx, group, 11, true);
+    }
+    do {
+        fx_append(&fx, 1, i++, 1, 1, (uint32_t)(wal_file_size_due(fx.wal) / 100 * 45));
+        wal_space(fx.wal, &space);
+    } while (space.used_bytes <= space.limit_bytes / 100 * 85);
+    fx_settle(&fx);
+    uint64_t carried_bytes = fx_stats(&fx).bytes_carried;
+    fx_settle(&fx);
+    assert_true(carried_bytes > 0);
+    assert_int_equal(fx_stats(&fx).bytes_carried, carried_bytes);
+    fx_free(&fx);
+}
+
 static void a_file_grows_for_a_larger_entry_and_is_counted(void **state)
 {
     struct fx fx;
@@ -765,6 +790,34 @@ static void dead_files_are_freed_although_no_file_of_the_due_size_fits(void **st
     free_dead_files_with(60U << 10);  /* neither alone holds the checkpoint */
 }
 
+static void a_start_on_a_full_disk_needs_little_more_than_its_checkpoints(void **state)
+{
+    struct fx_write *w;
+    uint64_t next = 1;
+    struct fx fx;
+
+    fx_init(&fx, 48);
+    fx.params.file_size_bytes = WAL_FILE_SIZE_MIN;
+    fx_open(&fx);
+    for (uint64_t group = 1; wal_file_size_due(fx.wal) < 16 * fx.params.file_size_bytes; group++) {
+        fx_create(&fx, group, 11, true);
+    }
+    sim_node_set_disk_size(fx.node, 1);
+    while ((w = fx_append_start(&fx, 1, next, 1, 1, 20000), fx_settle(&fx), w->done)) {
+        fx_write_free(w);
+        next++;
+    }
+    uint64_t free_bytes = wal_file_size_due(fx.wal) / 2;
+
+    fx_close(&fx);
+    fx_write_free(w);
+    sim_node_set_disk_size(fx.node, sim_node_disk_used(fx.node) + free_bytes);
+    fx_reopen(&fx);
+    assert_int_equal(fx.recovery.groups_damaged, 0);
+    fx_assert_log(&fx, 1, 1, next - 1);
+    fx_free(&fx);
+}
+
 static void what_a_recycled_file_held_before_is_refused(void **state)
 {
     struct fx fx;
@@ -891,6 +944,7 @@ int main(void)
         cmocka_unit_test(the_bound_refuses_before_the_reserve_and_trimming_lifts_it),
         cmocka_unit_test(small_steps_share_flushes_in_a_nearly_full_log),
         cmocka_unit_test(the_cleaner_rests_if_copying_frees_nothing),
+        cmocka_unit_test(the_cleaner_rests_if_large_checkpoints_leave_its_copies_half_empty),
         cmocka_unit_test(restarts_of_a_full_log_do_not_exceed_its_limit),
         cmocka_unit_test(a_full_disk_refuses_and_recovers),
         cmocka_unit_test(a_log_that_has_used_up_its_files_still_starts),
@@ -901,6 +955,7 @@ int main(void)
         cmocka_unit_test(a_log_that_waits_for_space_closes_without_its_queue),
         cmocka_unit_test(a_full_disk_uses_the_spare_file_although_many_groups_ask_for_a_larger_one),
         cmocka_unit_test(dead_files_are_freed_although_no_file_of_the_due_size_fits),
+        cmocka_unit_test(a_start_on_a_full_disk_needs_little_more_than_its_checkpoints),
         cmocka_unit_test(what_a_recycled_file_held_before_is_refused),
         cmocka_unit_test(the_cache_is_bounded_and_misses_are_counted),
         cmocka_unit_test(a_file_is_not_recycled_under_a_reader),
