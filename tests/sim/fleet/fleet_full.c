@@ -301,12 +301,13 @@ static void run_a_while(struct full *f)
     }
 }
 
-static void await(struct full *f, bool (*reached)(const struct full *f), const char *complaint)
+static void await_within(struct full *f, uint64_t limit_ns, bool (*reached)(const struct full *f),
+                         const char *complaint)
 {
     struct sim_world *world = f->fleet->world;
     uint64_t waste_ns = sim_world_now(world);
 
-    for (uint64_t end_ns = sim_world_now(world) + LIMIT_NS; !reached(f); run_a_while(f)) {
+    for (uint64_t end_ns = sim_world_now(world) + limit_ns; !reached(f); run_a_while(f)) {
         f->fleet->workload.wants_default_throttle = sim_world_now(world) > end_ns - (LIMIT_NS / 2);
         if (!extracts_waste_room(f)) {
             waste_ns = sim_world_now(world);
@@ -327,6 +328,11 @@ static void await(struct full *f, bool (*reached)(const struct full *f), const c
     f->fleet->workload.wants_default_throttle = false;
 }
 
+static void await(struct full *f, bool (*reached)(const struct full *f), const char *complaint)
+{
+    await_within(f, LIMIT_NS, reached, complaint);
+}
+
 /* ---- the run ----------------------------------------------------------------------------------------------------- */
 
 static void set(struct full *f, const char *key, uint64_t value)
@@ -336,10 +342,12 @@ static void set(struct full *f, const char *key, uint64_t value)
     await(f, is_set, "a config cannot be set");
 }
 
+/* Each small node that takes over lets producers wait for its own cleaner first. */
 static void write_until(struct full *f, int64_t lane_bytes)
 {
     f->lane_bytes = lane_bytes;
-    await(f, is_written, "the records are neither written nor refused");
+    await_within(f, LIMIT_NS + (SIM_MS * WAL_LAST_ROOM_WAIT_MS * (f->n_small - 1)), is_written,
+                 "the records are neither written nor refused");
     f->lane_bytes = 0;
 }
 
@@ -579,8 +587,8 @@ static void stop(struct fleet *c)
 
     if (full_is_steady(f) && c->params->erase) {
         set(f, "retention.bytes", steady_bytes(f) / (f->partitions + 1));
-    } else if (f->kind == ONCE && c->params->erase) { /* it has kept all its records */
-        set(f, "retention.bytes", steady_bytes(f) - (2 * (int64_t)FILE_BYTES));
+    } else if (f->kind == ONCE && c->params->erase) { /* its log files are smaller, and hold a quarter less */
+        set(f, "retention.bytes", steady_bytes(f) / 3);
     }
 }
 
