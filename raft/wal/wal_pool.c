@@ -377,25 +377,30 @@ static void ask_others_for_space(struct wal *wal)
 {
     struct wal_usage own = wal_own_usage(wal);
 
-    if (wal->stalled && wal->disk_free < wal_file_size_due(wal) && own.live_bytes < own.used_bytes / 100 * WAL_CLEAN_LIVE_FULL) {
-        atomic_store_explicit(&wal->params.budget->stalled_until_ms, env_now_ms(wal->env) + (2 * (uint64_t)WAL_TICK_MS), memory_order_relaxed);
+    if (wal->stalled && wal->disk_free < wal_file_size_due(wal) &&
+        own.live_bytes < own.used_bytes / 100 * WAL_CLEAN_LIVE_FULL) {
+        atomic_store_explicit(&wal->params.budget->stalled_until_ms, env_now_ms(wal->env) + (2 * (uint64_t)WAL_TICK_MS),
+                              memory_order_relaxed);
     }
 }
 
 static bool another_log_needs_space(const struct wal *wal)
 {
-    return !wal->stalled && env_now_ms(wal->env) < atomic_load_explicit(&wal->params.budget->stalled_until_ms, memory_order_relaxed) && !MUTANT(STALLED_LOG_GETS_NO_FILES);
+    uint64_t until_ms = atomic_load_explicit(&wal->params.budget->stalled_until_ms, memory_order_relaxed);
+
+    return !wal->stalled && env_now_ms(wal->env) < until_ms && !MUTANT(STALLED_LOG_GETS_NO_FILES);
 }
 
 /* Whether the log keeps too many files for reuse. Their space may soon be needed by another log of the directory, or by
  * the file that each start makes. The reserves give time until they are deleted. If only the disk is short, the first
- * few stay, as the room for a full disk, until that needs a larger file than they are. */
+ * few stay, as the room for a full disk, until that needs a larger file than they are, or another log stalls. */
 static bool has_too_many_ready(const struct wal *wal)
 {
     if (wal->n_ready <= WAL_SPARE_FILES || MUTANT(SPACE_HELD_BY_READY_FILES)) {
         return false;
     }
-    return wal_budget_is_allocated(wal, 0) || another_log_needs_space(wal) || (wal->disk_free < wal_file_size_due(wal) && !may_take_ready(wal)) ||
+    return wal_budget_is_allocated(wal, 0) || another_log_needs_space(wal) ||
+           (wal->disk_free < wal_file_size_due(wal) && !may_take_ready(wal)) ||
            (wal->params.budget->n_logs > 1 && wal->n_ready > WAL_READY_FILES_MIN &&
             wal->disk_free < 2 * wal->params.reserve_bytes + wal_budget_usage(wal).kept_bytes);
 }
