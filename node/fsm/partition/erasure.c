@@ -59,15 +59,15 @@ bool erasure_covers(const struct partition_erasure *e, int64_t offset, const voi
 }
 
 /* Readers of a compacted topic need the tombstone, so the round waits until it expires. Only a round or a count tells
- * whether the topic is compacted. */
+ * whether the topic is compacted. A round says nothing about later requests: the topic may have changed since. */
 bool erasure_removes(const struct partition_erasure *e, const struct record *record)
 {
-    bool is_for_all = record->value_length >= 0 || (erasure_has_active_keys(e) && !e->compacts);
-
     for (uint32_t i = 0; i < e->n_requests; i++) {
         const struct erase_request *r = &e->requests[i];
-        bool takes_tombstones = r->state == ERASE_COUNTED || r->state == ERASE_RESTORED;
-        if ((r->state != ERASE_UNCOUNTED || MUTANT(ERASE_BEFORE_COUNT)) && (is_for_all || takes_tombstones) &&
+        bool has_round = MUTANT(ERASE_TAKES_LATER_TOMBSTONES) ? erasure_has_active_keys(e) : r->round != 0;
+        bool takes_tombstones = r->state == ERASE_COUNTED || r->state == ERASE_RESTORED || (has_round && !e->compacts);
+        if ((r->state != ERASE_UNCOUNTED || MUTANT(ERASE_BEFORE_COUNT)) &&
+            (record->value_length >= 0 || takes_tombstones) &&
             covers(r, record->offset, record->key, record->key_length)) {
             return true;
         }

@@ -462,6 +462,23 @@ static void an_erased_key_keeps_its_tombstone_while_the_topic_is_compacted(void 
     assert_string_equal(after_plain_pass(log), "a3b4c5");
 }
 
+static void a_round_from_before_the_topic_was_compacted_leaves_the_tombstones_of_later_requests(void **state)
+{
+    struct log *log = *state;
+
+    append(log, "xX");
+    erase(log, 'x');
+    apply(log, erasure_round_entry(&(struct erase_order){.round = 1, .id = 1}));
+    append(log, "yYa");
+    erase(log, 'y');
+    assert_string_equal(after(log, 0), "Y3a4");
+
+    apply(log, erasure_round_entry(&(struct erase_order){.round = 2, .id = 2}));
+    assert_int_not_equal(partition_fsm_erasure(log->fsm)->id, log->index.extract.erasure);
+    append(log, "b");
+    assert_string_equal(after_plain_pass(log), "a4b5");
+}
+
 static void partitions_share_the_hashes_of_a_request(void **state)
 {
     struct log *log = *state;
@@ -697,6 +714,7 @@ int main(void)
         TEST(deleted_records_leave_the_extract),
         TEST(snapshots_go_when_once_by_no_longer_needs_their_hashes),
         TEST(an_erased_key_keeps_its_tombstone_while_the_topic_is_compacted),
+        TEST(a_round_from_before_the_topic_was_compacted_leaves_the_tombstones_of_later_requests),
         TEST(a_plain_pass_drops_only_deleted_and_erased_records_and_compaction_can_follow),
         TEST(partitions_share_the_hashes_of_a_request),
         TEST(a_round_outranks_the_segment_and_the_ratio_but_not_the_minimum_lag),
