@@ -378,16 +378,18 @@ static void work(struct account_ledger *l)
     }
 }
 
-/* The unfinished records are skipped, unless they are lost or dropped just before. The counts stay. */
+/* The unfinished records are skipped, unless they are lost or dropped just before. The counts stay. The last look may
+ * have shown records as unread that were deleted already. */
 static void reset_share(struct account_ledger *l)
 {
     const struct partition_state *t = &s.topics[CHORES];
     int64_t from = MAX(t->start, s.superseded_end);
     int64_t to = from + (int64_t)draw(0, (uint64_t)(t->end - from));
     int64_t counted = l->last.dropped_records + l->last.lost_records;
+    int64_t deleted = MAX(0, l->last.unread_records - (t->end - t->start));
 
     l->least = counted + (s.others_delete ? 0 : t->end - to);
-    l->most = counted + t->end - to + l->last.retrying_records + (s.others_delete ? UNBOUNDED : 1);
+    l->most = counted + deleted + t->end - to + l->last.retrying_records + (s.others_delete ? UNBOUNDED : 1);
     s.released = -1;
     commit(l, CHORES, to);
 }

@@ -4,11 +4,14 @@
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/param.h>
 
 #include "node/cluster/cluster.h"
 #include "node/fsm/cluster_features.h"
 #include "node/fsm/metadata/cluster_config.h"
 #include "node/fsm/metadata/metadata_backup.h"
+#include "node/shard/partition/partition_internal.h"
+#include "tests/sim/fleet/fleet_bank.h"
 #include "tests/sim/fleet/fleet_features.h"
 #include "tests/sim/oracle/oracle_encryption.h"
 #include "tests/sim/oracle/oracle_segments.h"
@@ -233,12 +236,33 @@ static bool has_reached(const struct fleet_backup *b, uint64_t after)
     return b->on && newest != NULL && newest->complete && newest->rows[0].index > after;
 }
 
+/* How long the configured rate makes one shard take for full copies of all partitions. */
+static uint64_t full_copies_ns(const struct fleet_backup *b)
+{
+    uint64_t most_bytes = 0;
+
+    for (unsigned i = 0; i < b->fleet->n; i++) {
+        if (b->fleet->nodes[i].node == NULL) {
+            continue;
+        }
+        struct cluster *cluster = node_cluster(b->fleet->nodes[i].node);
+        uint64_t bytes = 0;
+
+        metadata_for_each_partition (part, cluster_metadata(cluster)) {
+            const struct partition *p = fleet_partition_on(b->fleet, i, part->group);
+            bytes += p == NULL ? 0 : (uint64_t)batch_index_bytes(&p->index) * shards_count(cluster_shards(cluster));
+        }
+        most_bytes = MAX(most_bytes, bytes);
+    }
+    return most_bytes * 1000 / strtoull(b->values[8], NULL, 10) * SIM_MS;
+}
+
 static void await(struct fleet_backup *b, const char *complaint)
 {
     struct fleet *c = b->fleet;
     uint64_t after = oracle_committed(c->oracle, METADATA_GROUP);
 
-    for (uint64_t end_ns = sim_world_now(c->world) + LIMIT_NS; !has_reached(b, after);) {
+    for (uint64_t end_ns = sim_world_now(c->world) + LIMIT_NS + full_copies_ns(b); !has_reached(b, after);) {
         if (sim_world_now(c->world) > end_ns) {
             oracle_violation(c->oracle, "backup: %s", complaint);
         }

@@ -382,6 +382,31 @@ static bool small_node_refuses_entries_or_copy(const struct full *f)
     return small_node_refuses(f);
 }
 
+/* A node that has lost its disk votes only after its new replicas have caught up. */
+static bool others_can_vote(const struct full *f)
+{
+    for (unsigned number = 0; number < f->partitions; number++) {
+        unsigned leader = full_leader(f, number);
+        if (leader == 0) {
+            return false;
+        }
+        const struct core_config *config = group_config(partition_on(f, leader - 1, number)->replica.group);
+
+        for (unsigned i = 0; i < f->fleet->n; i++) {
+            const struct partition *p = partition_on(f, i, number);
+            struct group_info info = {0};
+            if (p != NULL) {
+                group_info(p->replica.group, &info);
+            }
+            const struct core_member *member = core_config_find(config, info.replica);
+            if (i != f->small && !is_operated(f, i, number) && (member == NULL || member->role != CORE_VOTER)) {
+                return false;
+            }
+        }
+    }
+    return true;
+}
+
 static void fill_while_away(struct full *f)
 {
     struct fleet *c = f->fleet;
@@ -390,6 +415,7 @@ static void fill_while_away(struct full *f)
     /* A node that has no snapshot takes none until it has learnt the cluster's version again. */
     write_until(f, (int64_t)2 * SNAPSHOT_BYTES);
     sim_world_run_for(c->world, 100 * SIM_MS);
+    await(f, others_can_vote, "a node that has lost its disk does not become a voter again");
     sim_node_kill(c->nodes[f->small].machine, SIM_END_POWER);
     if (f->kind == ONCE) { /* only its index goes, so the records must fit */
         bool returns_early = c->params->seed / KINDS / SCENES % 3 == 1;

@@ -150,14 +150,18 @@ static void start_once(struct fleet *c)
     start_payers(c, c->workload.charges, &client_payer);
 }
 
-/* A leader advances the peers' clocks by its own, for as long as their last measurement counts. */
-static void allow_for_fast_leader(const struct fleet_node *n, struct timeouts *all)
+/* A leader advances the peers' clocks by its own, for as long as their last measurement counts. And with a second clock
+ * that is ahead, the median of three is ahead too. */
+static void allow_for_fast_clock(const struct fleet_node *n, struct timeouts *all)
 {
     const struct partition *p = all->groups[0] == 0 ? NULL : fleet_partition_on(n->cluster, n->i, all->groups[0]);
     int64_t gain_ms = (int64_t)(sim_node_clock_gain_ns(n->machine) / SIM_MS);
 
     if (p != NULL && p->replica.ready) {
         all->tolerance_ms = MAX(all->tolerance_ms, MIN(gain_ms, TRANSPORT_CLOCK_MS));
+    }
+    if (all->ahead_ms > 0 && n->i != all->ahead_node) {
+        all->tolerance_ms = MAX(all->tolerance_ms, MIN(gain_ms, all->ahead_ms) + MEASURED_CLOCK_MS);
     }
 }
 
@@ -168,7 +172,7 @@ void fleet_once_turn(struct fleet_node *n)
     bool may_be_ahead = sim_world_had_fast_clock(n->cluster->world) || n->cluster->params->schedule; /* see start_schedule() */
 
     if (n->cluster->workload.schedules != NULL) {
-        allow_for_fast_leader(n, n->cluster->workload.schedules->timeouts);
+        allow_for_fast_clock(n, n->cluster->workload.schedules->timeouts);
     }
     if (p != NULL && p->replica.ready && may_be_ahead) {
         all->leader_ms = MAX(all->leader_ms, group_entry_time(p->replica.group));
@@ -258,9 +262,12 @@ static void configure_schedule(struct fleet *c)
 static void start_schedule(struct fleet *c)
 {
     if (fleet_draw(c, 0, 3) == 0) { /* too little for the node to distrust its clock */
-        unsigned node = (unsigned)fleet_draw(c, 0, c->n - 1);
-        sim_node_set_clock(c->nodes[node].machine, (int64_t)fleet_draw(c, 1000, 8000), 0);
-        c->workload.schedules->timeouts->tolerance_ms = MEASURED_CLOCK_MS;
+        struct timeouts *all = c->workload.schedules->timeouts;
+
+        all->ahead_node = (unsigned)fleet_draw(c, 0, c->n - 1);
+        all->ahead_ms = (int64_t)fleet_draw(c, 1000, 8000);
+        all->tolerance_ms = MEASURED_CLOCK_MS;
+        sim_node_set_clock(c->nodes[all->ahead_node].machine, all->ahead_ms, 0);
     }
     start_payers(c, c->workload.schedules, &client_scheduler);
     follow_timeouts(c->world, c);

@@ -11,6 +11,7 @@
 #include "node/cluster/condition.h"
 #include "node/fsm/cluster_features.h"
 #include "node/service/health/service_check.h"
+#include "node/shard/partition/partition_internal.h"
 #include "proto/native/command.pb-c.h"
 #include "raft/transport/quality.h"
 #include "tests/sim/fleet/fleet_bank.h"
@@ -335,6 +336,14 @@ static bool is_new(struct partial *p, const struct metadata_partition *part)
     return now_ns(p) < *since_ns + WRITE_LIMIT_NS;
 }
 
+/* A replica that is being renewed can leave two voters. The other one is no majority, so the victim rightly stays. */
+static bool has_two_voters(const struct partial *p, const struct metadata_partition *part)
+{
+    const struct partition *own = fleet_partition_on(p->fleet, p->victim->i, part->group);
+
+    return p->fleet->params->renewals && own != NULL && core_config_voters(group_config(own->replica.group)) == 2;
+}
+
 /* As the other nodes see it, because a victim whose loop hangs still takes itself for the leader. */
 static void check_leads_nothing(struct partial *p)
 {
@@ -347,7 +356,8 @@ static void check_leads_nothing(struct partial *p)
     bool leads = cluster_leader_of(witness, METADATA_GROUP, NULL) == victim;
 
     metadata_for_each_partition (part, cluster_metadata(witness)) {
-        leads |= cluster_leader_of(witness, part->group, NULL) == victim && !is_new(p, part);
+        leads |=
+            cluster_leader_of(witness, part->group, NULL) == victim && !is_new(p, part) && !has_two_voters(p, part);
     }
     if (leads) {
         oracle_violation(p->fleet->oracle, "%s: node %u leads a group, although its fault lasts", p->scene->name,

@@ -14,6 +14,8 @@
 struct timeouts {
     struct oracle *oracle;
     bool target_has_once;                  /* then two neighbouring writes have the same id */
+    int64_t ahead_ms;                      /* how far the scene has set the clock of one node ahead, ... */
+    unsigned ahead_node;                   /* ... and which */
     int64_t tolerance_ms;                  /* how exactly the nodes can know the time */
     uint64_t groups[1 + TIMEOUTS_TARGETS]; /* the schedule topic's, then the target's; 0: not known yet */
     uint64_t followed[1 + TIMEOUTS_TARGETS];
