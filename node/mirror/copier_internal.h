@@ -5,6 +5,7 @@
 #include "node/mirror/copier_progress.h"
 #include "node/mirror/mirror_copier.h"
 #include "node/shard/mirror/partition_copy.h"
+#include "proto/kafka/messages/describe_configs.h"
 #include "proto/kafka/messages/fetch.h"
 #include "proto/kafka/messages/list_offsets.h"
 #include "proto/kafka/messages/metadata.h"
@@ -37,8 +38,10 @@ struct copy_topic {
     struct uuid id;
     struct uuid source_id;
     char name[METADATA_NAME_MAX + 1];
-    int64_t tombstone_ms; /* delete.retention.ms; -1: it is not compacted */
-    int64_t complete_ms;  /* see struct topic_mirroring */
+    int64_t tombstone_ms;        /* delete.retention.ms, the shorter of the next two; -1: it is not compacted */
+    int64_t own_tombstone_ms;    /* as discovery has copied it */
+    int64_t source_tombstone_ms; /* as the copier has read it */
+    int64_t complete_ms;         /* see struct topic_mirroring */
     bool follows_log_start;
     bool promoting; /* a new log start does not wait, because the copy may end at any time */
     bool wants_metadata;
@@ -69,7 +72,8 @@ struct copy_partition {
     uint64_t log_start_due_ms;  /* no new log start is proposed before this time */
 
     /* at the source */
-    int32_t leader; /* -1: not known */
+    int32_t leader;    /* -1: not known */
+    bool is_looked_up; /* in PHASE_FIND_LEADER: it has waited since before the request that is under way */
     int32_t leader_epoch;
     int32_t checked_epoch; /* batches up to this epoch are known to continue ours */
     bool out_of_range;     /* the last Fetch said so */
@@ -180,7 +184,8 @@ struct mirror_copier {
     uint64_t bytes_per_second; /* this node's share of the rate limit; 0: no limit */
     uint64_t paid_until_ns;    /* by the rate limit */
 
-    struct mirror_request metadata;
+    struct mirror_request metadata; /* first for @configs_body, if that names a topic */
+    struct kafka_describe_configs_request configs_body;
     struct kafka_metadata_request metadata_body;
     struct arena metadata_arena;
     bool wants_metadata;
@@ -236,6 +241,11 @@ void copier_op_returned(struct copy_op *op);
 /* copier_leaders.c */
 void copier_find_leader(struct copy_partition *p);
 void copier_refresh_metadata(struct mirror_copier *c);
+
+/* copier_tombstones.c */
+void copier_choose_tombstone_ms(struct copy_topic *t);
+int copier_list_configs(struct mirror_copier *c) MUST_USE; /* of the topics in metadata_body. Errors: ERR_NOMEM */
+void copier_take_configs(struct mirror_copier *c, const struct kafka_describe_configs_response *m);
 
 /* copier_stall.c */
 void copier_go_solo_if_passed_over(struct copy_partition *p);

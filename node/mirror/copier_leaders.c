@@ -15,13 +15,14 @@ void copier_find_leader(struct copy_partition *p)
         return;
     }
     p->phase = PHASE_FIND_LEADER;
+    p->is_looked_up = false;
     p->topic->wants_metadata = true;
     p->topic->copier->wants_metadata = true;
 }
 
 static bool waits_for_leader(const struct copy_partition *p)
 {
-    return p != NULL && p->phase == PHASE_FIND_LEADER;
+    return p != NULL && p->phase == PHASE_FIND_LEADER && p->is_looked_up;
 }
 
 static void set_leader(struct copy_partition *p, const struct kafka_metadata_response_partition *in)
@@ -39,8 +40,8 @@ static void take_leader(struct copy_partition *p, const struct kafka_metadata_re
         set_leader(p, in);
         fetcher_add(p);
     } else if (p != NULL && p->fetcher != NULL && in->leader_id >= 0 && in->leader_epoch > p->leader_epoch) {
-        /* The old leader may be unreachable, and then cannot say so itself. */
-        set_leader(p, in);
+        /* The old leader may be unreachable, and then cannot say so itself. The topic's configs may be old too. */
+        p->leader = -1;
         copier_restart(p, 0);
     }
 }
@@ -83,10 +84,9 @@ static void answered(struct mirror_request *r)
             take_topic(t, &m->topics[i]);
         }
     }
-    /* Those that still wait: the request failed, the response left them out, or they began to wait after it was sent.
-     */
+    /* Those that still wait: the request failed, or the response left them out. */
     for (struct copy_topic *t = c->by_name; t != NULL; t = t->by_name.next) {
-        for (uint32_t i = 0; (r->error != 0 || !t->wants_metadata) && i < t->n_partitions; i++) {
+        for (uint32_t i = 0; i < t->n_partitions; i++) {
             if (waits_for_leader(t->partitions[i]) && r->error != 0) {
                 copier_request_failed(t->partitions[i], r);
             } else if (waits_for_leader(t->partitions[i])) {
@@ -121,8 +121,46 @@ static int list_topics(struct mirror_copier *c, bool all)
             m->topics[m->topics_count++].name = kafka_string(memcpy(memory, t->name, strlen(t->name) + 1));
             t->wants_metadata = false;
         }
+        for (uint32_t i = 0; rv == 0 && i < t->n_partitions; i++) {
+            if (t->partitions[i] != NULL) {
+                t->partitions[i]->is_looked_up = true;
+            }
+        }
     }
-    return rv;
+    return rv != 0 ? rv : copier_list_configs(c);
+}
+
+/* A lane of its own: discovery may keep its connection busy for seconds. */
+static void send_request(struct mirror_copier *c, struct mirror_request request)
+{
+    mirror_request_release(&c->metadata);
+    c->metadata = request;
+    c->metadata.target = MIRROR_TO_ANY;
+    c->metadata.lane = COPIER_METADATA_LANE;
+    c->metadata.timeout_ms = REFRESH_TIMEOUT_MS;
+    c->metadata.data = c;
+    mirror_send(c->client, &c->metadata);
+}
+
+static void ask_for_metadata(struct mirror_copier *c)
+{
+    send_request(c, (struct mirror_request){.api = KAFKA_API_METADATA,
+                                            .version_min = METADATA_VERSION_MIN,
+                                            .body = &c->metadata_body,
+                                            .done = answered});
+}
+
+static void configs_answered(struct mirror_request *r)
+{
+    struct mirror_copier *c = r->data;
+
+    if (r->error == 0) {
+        copier_take_configs(c, r->response);
+    } else if (r->error != ERR_VERSION) {
+        answered(r);
+        return;
+    }
+    ask_for_metadata(c);
 }
 
 void copier_refresh_metadata(struct mirror_copier *c)
@@ -141,14 +179,10 @@ void copier_refresh_metadata(struct mirror_copier *c)
     c->wants_metadata = false;
     c->metadata_sent_ms = now_ms;
     c->metadata_all_ms = all ? now_ms : c->metadata_all_ms;
-    /* A lane of its own: discovery may keep its connection busy for seconds. */
-    c->metadata = (struct mirror_request){.target = MIRROR_TO_ANY,
-                                          .lane = COPIER_METADATA_LANE,
-                                          .api = KAFKA_API_METADATA,
-                                          .version_min = METADATA_VERSION_MIN,
-                                          .body = &c->metadata_body,
-                                          .timeout_ms = REFRESH_TIMEOUT_MS,
-                                          .done = answered,
-                                          .data = c};
-    mirror_send(c->client, &c->metadata);
+    if (c->configs_body.resources_count == 0) {
+        ask_for_metadata(c);
+        return;
+    }
+    send_request(c, (struct mirror_request){
+                        .api = KAFKA_API_DESCRIBE_CONFIGS, .body = &c->configs_body, .done = configs_answered});
 }

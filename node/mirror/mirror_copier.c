@@ -120,6 +120,7 @@ static struct copy_topic *topic_new(struct mirror_copier *c, const struct metada
     t->id = from->id;
     t->source_id = from->mirroring.source_id;
     t->complete_ms = from->mirroring.complete_ms;
+    t->source_tombstone_ms = -1;
     memcpy(t->name, from->name, sizeof t->name);
     HASH_ADD(by_name, c->by_name, name, strlen(t->name), t);
     if (t->by_name.tbl == NULL) {
@@ -218,7 +219,8 @@ static uint32_t follow_topic(struct mirror_copier *c, const struct metadata_topi
     t->seen = true;
     t->follows_log_start = metadata_retention_follows_source(from);
     t->promoting = from->mirroring.state == MIRROR_PROMOTING;
-    t->tombstone_ms = from->rules.compacts ? from->rules.compaction.tombstone_ms : -1;
+    t->own_tombstone_ms = from->rules.compacts ? from->rules.compaction.tombstone_ms : -1;
+    copier_choose_tombstone_ms(t);
     for (uint32_t i = 0; i < from->n_partitions; i++) {
         bool own = leads(c, &from->partitions[i], &term);
         if (t->partitions[i] != NULL && (!own || t->partitions[i]->group != from->partitions[i].group)) {

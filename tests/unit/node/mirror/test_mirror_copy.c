@@ -373,6 +373,32 @@ static void being_behind_for_longer_than_tombstones_stay_stops_it(void **state)
     expect(MIRROR_CAUSE_TOMBSTONES_MISSED, "delete.retention.ms", 10);
 }
 
+static void miss_a_tombstone_while_paused(void)
+{
+    mirror_world_pause(&w, true);
+    source_set_config(topic, "cleanup.policy", "compact");
+    source_set_config(topic, "delete.retention.ms", "5000");
+    WRITE(p, .key = 3, .tombstones = true);
+    WRITE(p, .key = 50);
+    door_run(&w.door, 6000);
+    source_compact(p, true);
+    mirror_world_pause(&w, false);
+    expect(MIRROR_CAUSE_TOMBSTONES_MISSED, "delete.retention.ms", 10);
+}
+
+static void it_stops_if_the_topic_became_compacted_while_it_was_behind(void **state)
+{
+    WRITE(p, .records = 10);
+    start();
+    miss_a_tombstone_while_paused();
+}
+
+static void it_stops_if_tombstones_got_a_shorter_retention_while_it_was_behind(void **state)
+{
+    copy_compacted();
+    miss_a_tombstone_while_paused();
+}
+
 static void it_goes_on_if_no_tombstone_can_be_missing(void **state)
 {
     copy_compacted();
@@ -954,6 +980,8 @@ int main(int argc, char **argv)
         ON(one_node, slow_reads_from_tiered_storage_are_awaited),
         ON(one_node, records_that_the_source_does_not_send_are_reported_and_never_skipped),
         ON(three_nodes, being_behind_for_longer_than_tombstones_stay_stops_it),
+        ON(three_nodes, it_stops_if_the_topic_became_compacted_while_it_was_behind),
+        ON(three_nodes, it_stops_if_tombstones_got_a_shorter_retention_while_it_was_behind),
         ON(three_nodes, it_goes_on_if_no_tombstone_can_be_missing),
         ON(one_node, an_emptied_marker_of_an_open_transaction_stops_it),
         ON(one_node, a_batch_that_overlaps_the_end_stops_it),
