@@ -546,6 +546,14 @@ static bool may_wait_for_last_room(const struct wal *wal)
     return env_now_ms(wal->env) < wal->carry.wait_until_ms || MUTANT(PRODUCERS_WAIT_FOR_EVER);
 }
 
+/* After a wait has run out, one recycled file must not begin the next: the producers would get one write each time. */
+static bool has_waited_in_vain(const struct wal *wal)
+{
+    return wal->carry.wait_until_ms != 0 && !may_wait_for_last_room(wal) &&
+           env_now_ms(wal->env) < wal->carry.wait_until_ms + WAL_LAST_ROOM_WAIT_MS &&
+           !MUTANT(PRODUCERS_WAIT_AGAIN_AT_ONCE);
+}
+
 /* The cleaner's own copies can exceed the limit until their originals are dropped. */
 static bool frees_last_room(const struct wal *wal, const struct wal_space *space)
 {
@@ -602,7 +610,7 @@ void wal_carry_step(struct wal *wal)
     struct wal_space space;
 
     wal_space(wal, &space);
-    if (!frees_last_room(wal, &space)) {
+    if (!frees_last_room(wal, &space) && !has_waited_in_vain(wal)) {
         wal->carry.wait_until_ms = env_now_ms(wal->env) + WAL_LAST_ROOM_WAIT_MS;
     }
     if (round_continues(wal)) {
