@@ -606,6 +606,16 @@ static int64_t steady_bytes(const struct full *f)
            (other_bytes > f->room_bytes / 100 * OTHERS_PERCENT ? other_bytes : 0);
 }
 
+static bool all_have_started(const struct full *f)
+{
+    for (unsigned i = 0; i < f->fleet->n; i++) {
+        if (f->fleet->nodes[i].node == NULL) {
+            return false;
+        }
+    }
+    return true;
+}
+
 /* The last rounds of erasure must complete, so they need room for the copy of one partition. */
 static void stop(struct fleet *c)
 {
@@ -616,6 +626,7 @@ static void stop(struct fleet *c)
     } else if (f->kind == ONCE && c->params->erase) { /* its log files are smaller, and hold a quarter less */
         set(f, "retention.bytes", steady_bytes(f) / 3);
     }
+    await(f, all_have_started, "a node does not start after a power cut");
 }
 
 static void verify(struct fleet *c)
