@@ -742,6 +742,35 @@ static void a_full_disk_uses_the_spare_file_although_many_groups_ask_for_a_large
     fx_free(&fx);
 }
 
+/* Checkpoints take almost half of the recycled files, which are all that a full disk has. */
+static void a_full_disk_copies_no_file_that_its_copy_would_outgrow(void **state)
+{
+    enum { TURNS = 30, LIVE_PER_TURN = 7, DEAD_PER_TURN = 3, BYTES = 5000 };
+    struct fx fx;
+
+    fx_init(&fx, 39);
+    fx_open(&fx);
+    fx_create(&fx, NOISE, 1, true);
+    fx_create(&fx, 1, 11, true);
+    for (uint64_t i = 0; i < TURNS; i++) {
+        fx_append(&fx, 1, 1 + (LIVE_PER_TURN * i), LIVE_PER_TURN, 1, BYTES);
+        fx_append(&fx, NOISE, 1 + (DEAD_PER_TURN * i), DEAD_PER_TURN, 1, BYTES);
+    }
+    for (uint64_t group = NOISE + 1; wal_file_size_due(fx.wal) < fx.params.file_size_bytes / 4 * 7; group++) {
+        fx_create(&fx, group, 11, true);
+    }
+    fx_settle(&fx);
+    sim_node_set_disk_size(fx.node, 1);
+    fx_settle(&fx);
+    uint64_t carried_bytes = fx_stats(&fx).bytes_carried;
+
+    fx_trim(&fx, NOISE, 1 + (DEAD_PER_TURN * TURNS));
+    fx_settle(&fx);
+    assert_in_range(fx_stats(&fx).bytes_carried - carried_bytes, 0, fx.params.file_size_bytes / 2);
+    fx_assert_log(&fx, 1, 1, (uint64_t)LIVE_PER_TURN * TURNS);
+    fx_free(&fx);
+}
+
 /* The checkpoint needs files of four times the usual size. The log waits for one, and then all its entries die. */
 static void free_dead_files_with(uint64_t free_bytes)
 {
@@ -954,6 +983,7 @@ int main(void)
         cmocka_unit_test(a_file_is_freed_when_only_the_kept_end_is_left),
         cmocka_unit_test(a_log_that_waits_for_space_closes_without_its_queue),
         cmocka_unit_test(a_full_disk_uses_the_spare_file_although_many_groups_ask_for_a_larger_one),
+        cmocka_unit_test(a_full_disk_copies_no_file_that_its_copy_would_outgrow),
         cmocka_unit_test(dead_files_are_freed_although_no_file_of_the_due_size_fits),
         cmocka_unit_test(a_start_on_a_full_disk_needs_little_more_than_its_checkpoints),
         cmocka_unit_test(what_a_recycled_file_held_before_is_refused),
