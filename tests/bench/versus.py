@@ -19,6 +19,7 @@ import argparse
 import collections
 import contextlib
 import itertools
+import fcntl
 import json
 import os
 import pathlib
@@ -138,10 +139,13 @@ def class_path(folder="kafka", version=VERSION):
         if shutil.which(program) is None:
             sys.exit("Kafka and its client need %s: install maven and default-jdk-headless" % program)
     home = os.path.join(CACHE, "bench-%s-%s" % (folder, version))
-    if not os.path.isfile(os.path.join(home, "complete")):
-        subprocess.run(["mvn", "-q", "-B", "-f", os.path.join(HERE, folder, "pom.xml"), "-Dkafka.version=" + version,
-                        "dependency:copy-dependencies", "-DoutputDirectory=" + home], check=True, stdout=sys.stderr)
-        open(os.path.join(home, "complete"), "w").close()
+    os.makedirs(CACHE, exist_ok=True)
+    with open(home + ".lock", "w") as lock:
+        fcntl.flock(lock, fcntl.LOCK_EX)  # tests that run in parallel need the same jars
+        if not os.path.isfile(os.path.join(home, "complete")):
+            subprocess.run(["mvn", "-q", "-B", "-f", os.path.join(HERE, folder, "pom.xml"), "-Dkafka.version=" + version,
+                            "dependency:copy-dependencies", "-DoutputDirectory=" + home], check=True, stdout=sys.stderr)
+            open(os.path.join(home, "complete"), "w").close()
     return os.path.join(home, "*")
 
 
