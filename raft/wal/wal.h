@@ -165,7 +165,8 @@ void wal_keep_room_in_doubt(struct wal *wal, uint64_t bytes);
  * more. */
 bool wal_cleaner_is_behind(const struct wal *wal);
 bool wal_cleaner_is_busy(const struct wal *wal); /* that of any log of the budget */
-/* For how long the present write or sync has been running. 0: there is none. */
+/* For how long the present write or sync has been running, or the queue has waited for a worker to prepare its next
+ * file: the logs of all disks share the workers. 0: neither. */
 uint64_t wal_flush_ms(const struct wal *wal);
 /* The same for the oldest read of entries that a worker has begun. */
 uint64_t wal_read_ms(const struct wal *wal);

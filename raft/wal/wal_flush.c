@@ -176,6 +176,7 @@ static void switch_start(struct wal *wal)
     struct wal_file *next = wal->next;
 
     if (next == NULL) {
+        wal->waiting_ms = wal->stalled ? wal->waiting_ms : env_now_ms(wal->env);
         wal->stalled = true;
         wal_prepare_next(wal);
         return;
@@ -316,6 +317,9 @@ void wal_closing_fire(struct timer *timer)
 
 uint64_t wal_flush_ms(const struct wal *wal)
 {
+    if (wal->stalled && wal->preparing && !MUTANT(WAIT_FOR_FILE_UNNOTICED)) {
+        return env_now_ms(wal->env) - wal->waiting_ms;
+    }
     return wal->flush.running ? (env_now_ns(wal->env) - wal->flush.started_ns) / 1000000 : 0;
 }
 

@@ -341,6 +341,7 @@ struct wal {
     struct wal_file *next; /* prepared but not in use yet; has no slot */
     bool preparing;
     bool stalled; /* the queue waits for @next */
+    uint64_t waiting_ms; /* then, and while @preparing: since when both hold */
     bool started; /* its first turn has begun; no work starts earlier, so a start that fails can drop everything */
     bool reclaim_due;
     bool carry_due; /* there may be a file to carry forward */

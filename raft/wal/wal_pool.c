@@ -327,6 +327,7 @@ static void prepare(struct wal *wal, uint64_t size, bool reuses, bool is_last_re
     job->zero_fill = !wal->stalled && wal->file_took_ns > WAL_ZERO_FILL_MIN_NS && wal_pace_fills_files(wal);
     job->file->was_written = job->zero_fill || !job->make;
     wal->preparing = true;
+    wal->waiting_ms = env_now_ms(wal->env);
     wal_job_start(wal, &job->job, prepare_run, prepare_complete, pool_job_destroy);
 }
 
