@@ -195,6 +195,7 @@ static void send_piece(struct task *t)
     Cairn__Native__QueuePiece piece = CAIRN__NATIVE__QUEUE_PIECE__INIT;
     struct move *move = t->state;
     struct queue_parcel *batch = move->batch;
+    const struct metadata_partition *target = metadata_fsm_stored_partition(service_metadata(t->service), batch->to);
 
     move->piece_bytes = MIN(batch->size - move->sent_bytes, QUEUE_PIECE_BYTES);
     t->service->queues->moving_bytes += move->piece_bytes;
@@ -204,6 +205,9 @@ static void send_piece(struct task *t)
     piece.size = (uint32_t)batch->size;
     piece.at = (uint32_t)move->sent_bytes;
     piece.data = (ProtobufCBinaryData){move->piece_bytes, batch->batch + move->sent_bytes};
+    if (target != NULL && batch->dead_of[0] != '\0') {
+        queue_request_init(&request, QUEUE_ARRIVE, batch->dead_of, target);
+    }
     request.verb = QUEUE_ARRIVE;
     request.raft_group = batch->to;
     request.piece = &piece;

@@ -224,6 +224,9 @@ void queue_send_parcel(struct partition *p, const struct queue *q, struct queue_
         .scheduled = q->kind == QUEUE_SCHEDULED,
         .size = size,
     };
+    if (q->buries && size > 0) {
+        memcpy(parcel->dead_of, q->group, sizeof parcel->dead_of);
+    }
     if (q->desk != NULL && !q->desk->has_newer_book && size > 0) {
         parcel->revision = q->desk->revision;
     }

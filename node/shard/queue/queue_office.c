@@ -376,6 +376,14 @@ static enum queue_kind kind_of(const struct queue_op *op)
     return op->verb == QUEUE_LETTERS ? QUEUE_DEAD : QUEUE_SHARE;
 }
 
+/* Only dead letters name their group. It may have got another dead-letter topic while they were on their way, and then
+ * nothing else would open the queue that counts them (I18). */
+static bool lacks_queue_for_letters(const struct queue_office *o, const struct queue_op *op)
+{
+    return op->group[0] != '\0' && queues_find(o->queues, op->group, QUEUE_DEAD) == NULL &&
+           queue_check_writer(o->partition) == 0 && !MUTANT(LETTERS_ARRIVE_WITHOUT_QUEUE);
+}
+
 static int serve(struct queue_office *o, struct queue_op *op)
 {
     struct queue *q = queues_find(o->queues, op->group, kind_of(op));
@@ -418,7 +426,7 @@ static int serve(struct queue_office *o, struct queue_op *op)
     case QUEUE_MATCH:
         return q == NULL ? 0 : queue_match(q->desk, op);
     case QUEUE_ARRIVE:
-        return queue_arrive(o, op);
+        return lacks_queue_for_letters(o, op) ? reshape(o, op, QUEUE_DEAD, 0) : queue_arrive(o, op);
     default:
         return reshape(o, op, QUEUE_SHARE, op->ask->offset);
     }

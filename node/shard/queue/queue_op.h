@@ -185,6 +185,7 @@ struct queue_parcel {
     uint64_t source;
     uint64_t number;
     bool scheduled;
+    char dead_of[QUEUE_NAME_SIZE]; /* the group whose dead letters these are; otherwise empty */
     uint64_t revision; /* of the book from which its origin ids are; 0: the hub need not check it */
     bool is_outdated;  /* it was not sent, and the shard now has a newer book */
     int error; /* ERR_NOT_FOUND: the target was deleted */
