@@ -90,6 +90,13 @@ bool control_node_steady(const struct control *c, uint32_t node)
            (cluster_node_condition(c->cluster, node) & (NODE_DEGRADED | NODE_STOPPING | NODE_FLAPPING)) == 0;
 }
 
+bool control_node_dependable(const struct control *c, uint32_t node)
+{
+    bool has_bad_disk = (cluster_node_condition(c->cluster, node) & (NODE_DISK_HANGS | NODE_DISK_SLOW)) != 0;
+
+    return control_node_steady(c, node) && (!has_bad_disk || MUTANT(RENEW_BESIDE_BAD_DISK));
+}
+
 static bool must_leave(const struct control *c, uint64_t group)
 {
     return fitness(c, c->node, group) == UNFIT || cluster_node_link_cut(c->cluster, c->node);
@@ -147,7 +154,7 @@ static bool is_renewed_next(const struct control *c, const struct metadata_parti
     for (uint32_t i = 0; i < p->n_replicas; i++) {
         marks += p->replicas[i].renew;
     }
-    return r->renew && marks == 1 && control_node_steady(c, c->node);
+    return r->renew && marks == 1 && control_node_dependable(c, c->node);
 }
 
 /* Among the nodes of the metadata. */

@@ -57,6 +57,8 @@ void control_change_node(struct control *c, uint32_t node, enum metadata_node_ch
 bool control_node_dead(const struct control *c, const struct metadata_node *n);
 /* Whether @node is healthy and will stay: it is not drained, starting, stopping or degraded. Its logs may be full. */
 bool control_node_steady(const struct control *c, uint32_t node);
+/* Whether every commit may depend on @node, while another replica is renewed: it is steady, and no disk is slow. */
+bool control_node_dependable(const struct control *c, uint32_t node);
 /* Whether @r, which is listed for @p, is new and has not caught up with the others yet. */
 bool control_replica_is_copying(const struct control *c, const struct metadata_partition *p,
                                 const struct metadata_replica *r);

@@ -503,7 +503,7 @@ static bool aim(struct control *c, struct members_op *op)
         uint32_t node = metadata_fsm_node_at(c->metadata, i)->node;
         if (cluster_node_alive(c->cluster, node)) {
             op->alive[op->n_alive++] =
-                (struct living_node){node, balance_leader_rank(c, node, p->group), control_node_steady(c, node)};
+                (struct living_node){node, balance_leader_rank(c, node, p->group), control_node_dependable(c, node)};
         }
     }
     return true;

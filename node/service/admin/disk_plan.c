@@ -306,7 +306,7 @@ static bool would_wait(struct service *s, const struct metadata_partition *p)
 
     for (const struct metadata_replica *r = p->replicas; r < p->replicas + p->n_replicas; r++) {
         if (r->node != service_self(s) &&
-            (!service_node_presumed_alive(s, r->node) || !control_node_steady(service_control(s), r->node) ||
+            (!service_node_presumed_alive(s, r->node) || !control_node_dependable(service_control(s), r->node) ||
              (cluster_log_full(c, r->node, p->group) && cluster_node_has_still_log(c, r->node)))) {
             return true;
         }

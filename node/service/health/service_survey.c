@@ -256,7 +256,7 @@ static uint32_t node_delaying_disk_move(struct service *s, const struct survey_p
     for (const struct metadata_replica *r = p->replicas; r < p->replicas + metadata_partition_wanted(p); r++) {
         bool is_stuck =
             part->size != NULL && !is_level(part, r->node) && cluster_log_full(service_cluster(s), r->node, p->group);
-        bool is_ready = service_node_presumed_alive(s, r->node) && control_node_steady(service_control(s), r->node);
+        bool is_ready = service_node_presumed_alive(s, r->node) && control_node_dependable(service_control(s), r->node);
 
         any_marked |= r->renew;
         if ((is_stuck || !is_ready) && !r->renew) { /* a marked one may leave first */
