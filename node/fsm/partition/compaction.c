@@ -107,10 +107,14 @@ static int64_t next_end(const struct batch_index *b, const struct partition_fsm 
         return 0;
     }
     dirty = (end == b->n ? b->bytes : b->parts[end].bytes_before) - b->parts[begin].bytes_before;
-    /* The last few records of a quiet partition would keep its log from being cut, and so its tombstones for ever. */
+    /* The last few records of a quiet partition would keep its log from being cut, and so its tombstones for ever. A
+     * follower may have missed the snapshot at which the leader has cut its own. */
+    bool asks_all = compaction_awaits_replicas(b, p) && !MUTANT(TOMBSTONES_WAIT_FOR_QUIET_FOLLOWER);
+    int64_t cleaned = asks_all ? least(facts->cleaned_by_all, facts->cleaned_here) : facts->cleaned_here;
+
     is_late = facts->now_ms - b->parts[begin].appended_ms >= rules->lag_max_ms ||
               (offset >= facts->overdue_end && partition_fsm_marks(p)->end < facts->overdue_end) ||
-              (end == b->n && b->extract.passing_end > facts->cleaned_here &&
+              (end == b->n && b->extract.passing_end > cleaned &&
                facts->now_ms - b->parts[end - 1].last_ms >= rules->tombstone_ms);
     int64_t clean = b->parts[begin].bytes_before - b->parts[0].bytes_before;
     if (!is_late && (double)dirty * 1e6 < (double)(dirty + clean) * (double)ppm) {
