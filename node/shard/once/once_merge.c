@@ -189,12 +189,16 @@ static struct job *job_new(struct partition *p, uint64_t begin, uint64_t end, ui
     return job;
 }
 
-static bool may_seal(const struct group *g, uint64_t begin, uint64_t end)
+/* Once the log's checkpoint is large, new files must not outrun their first merge. */
+static bool may_seal(const struct partition *p, uint64_t begin, uint64_t end)
 {
+    const struct group *g = p->replica.group;
+    bool awaits_merge = wal_has_large_checkpoint(p->replica.shard->wal);
     uint32_t n = 0;
 
     for (const struct sealed_file *f = sealed_files(g); f != NULL; f = f->next, n++) {
-        if (!f->whole && f->begin == begin && f->end == end) {
+        if (!f->whole && ((f->begin == begin && f->end == end) ||
+                          (awaits_merge && f->end - f->begin == INPUTS_MAX * (end - begin)))) {
             return false;
         }
     }
@@ -266,7 +270,7 @@ static void plan(struct partition *p, const struct once_state *s)
     uint64_t begin = s->recent.first;
 
     for (uint32_t i = 0; i < SEALS_MAX && begin + s->unit <= s->recent.end; i++, begin += s->unit) {
-        if (may_seal(p->replica.group, begin, begin + s->unit)) {
+        if (may_seal(p, begin, begin + s->unit)) {
             begin_seal(p, s, begin);
         }
     }
