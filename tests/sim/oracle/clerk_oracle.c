@@ -86,7 +86,10 @@ void clerk_handed_out(struct clerk_books *b, unsigned n, uint32_t attempt, uint6
             "is handed out after it was finished, or after a later one of its key");
     require(b, attempt <= b->attempts && (attempt > job->released || asked_ns < job->released_ns), n,
             "is handed out with a wrong count of attempts");
-    require(b, attempt <= job->released || is_due(b, b->groups[n / CLERK_OFFSETS], job->failed_ns, job->due_ns), n,
+    /* While a response is held up, locks run out, and the record is handed out again before the member releases it. */
+    bool is_older = attempt <= job->released || asked_ns + CLERK_LOCK_MS * SIM_MS < job->failed_ns;
+
+    require(b, is_older || is_due(b, b->groups[n / CLERK_OFFSETS], job->failed_ns, job->due_ns), n,
             "comes back before its delay has passed");
     /* Their last locks may have run out unseen. Then they must not come again, and must be dead in the end. */
     for (struct clerk_job *earlier = &b->jobs[n - n % CLERK_OFFSETS]; job->key != 0 && earlier < job; earlier++) {

@@ -39,6 +39,8 @@ struct clerk_failure {
     bool dead;
 };
 
+#define CLERK_LOCK_MS 300 /* share.record.lock.duration.ms of the group */
+
 struct clerk_books {
     struct workload *w;
     bool has_results; /* libcairn's workers write to CLERK_RESULTS */

@@ -119,7 +119,7 @@ static void configure(struct hand *h)
     static const char *const settings[] = {"retries.enable=true",
                                            "share.order=key",
                                            "share.auto.offset.reset=earliest",
-                                           "share.record.lock.duration.ms=300",
+                                           "share.record.lock.duration.ms=300", /* CLERK_LOCK_MS */
                                            "share.delivery.count.limit=4",
                                            "retry.backoff.ms=60",
                                            "retry.backoff.max.ms=200",
