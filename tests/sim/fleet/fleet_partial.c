@@ -18,7 +18,8 @@
 
 #define STEP_NS (100 * SIM_MS)
 #define START_LIMIT_NS (60 * SIM_S)
-#define WRITE_LIMIT_NS (15 * SIM_S)  /* I5 */
+#define WRITE_LIMIT_NS (15 * SIM_S) /* I5 */
+#define RENEWAL_DECIDED_NS (5 * SIM_S)
 #define RETURN_LIMIT_NS (75 * SIM_S) /* I5, and a round of the leaders that hand back */
 #define RIGHTS_LIMIT_NS (10 * SIM_S) /* I16 */
 #define NAMING_LIMIT_NS (30 * SIM_S) /* I17 */
@@ -340,8 +341,38 @@ static bool is_new(struct partial *p, const struct metadata_partition *part)
 static bool has_two_voters(const struct partial *p, const struct metadata_partition *part)
 {
     const struct partition *own = fleet_partition_on(p->fleet, p->victim->i, part->group);
+    struct group_info info;
 
-    return p->fleet->params->renewals && own != NULL && core_config_voters(group_config(own->replica.group)) == 2;
+    if (!p->fleet->params->renewals || own == NULL) {
+        return false;
+    }
+    group_info(own->replica.group, &info);
+    const struct core_config *config = group_config(own->replica.group);
+    const struct core_member *self = config != NULL ? core_config_find(config, info.replica) : NULL;
+
+    return self != NULL && self->role == CORE_VOTER && core_config_voters(config) == 2;
+}
+
+/* With two voters, every commit would wait for the slow disk. A renewal that has been decided may still begin. */
+static void check_renewals_wait(struct partial *p)
+{
+    struct cluster *victim = partial_cluster(p->victim);
+
+    if (victim == NULL || (cluster_node_condition(victim, p->victim->i + 1) & NODE_DISK_SLOW) == 0) {
+        p->slow_since_ns = 0;
+        return;
+    }
+    p->slow_since_ns = p->slow_since_ns != 0 ? p->slow_since_ns : now_ns(p);
+    metadata_for_each_partition (part, cluster_metadata(victim)) {
+        bool *had_two = &p->had_two_voters[part->group % FLEET_PARTITIONS_MAX];
+        bool has_two = has_two_voters(p, part);
+
+        if (has_two && !*had_two && now_ns(p) > p->slow_since_ns + RENEWAL_DECIDED_NS) {
+            oracle_violation(p->fleet->oracle, "%s: a renewal makes group %" PRIu64 " depend on node %u",
+                             p->scene->name, part->group, p->victim->i + 1);
+        }
+        *had_two = has_two;
+    }
 }
 
 /* As the other nodes see it, because a victim whose loop hangs still takes itself for the leader. */
@@ -505,6 +536,9 @@ static void endure(struct partial *p)
         }
         check_rights(p);
         check_blocked_shard(p);
+        if (!c->params->moves && !p->has_lost_node) {
+            check_renewals_wait(p);
+        }
         if (check_blame(p)) {
             p->loaded_group = 0;
         } else if (scene->finding != NULL && elapsed_ns >= p->harmless_ns + NAMING_LIMIT_NS && !p->has_struck) {

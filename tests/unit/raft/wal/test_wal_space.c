@@ -567,6 +567,27 @@ static void what_another_log_takes_of_the_disk_counts_at_once(void **state)
     fx_free(&fx);
 }
 
+static void a_log_gives_up_its_recycled_files_for_one_that_waits_for_space(void **state)
+{
+    struct wal_budget budget = {.n_logs = 2};
+    struct fx fx;
+
+    fx_init(&fx, 36);
+    fx.params.budget = &budget;
+    fx_open(&fx);
+    fx_create(&fx, 1, 11, true);
+    fx_append(&fx, 1, 1, 300, 1, 5000);
+    fx_trim(&fx, 1, 301);
+    fx_settle(&fx);
+    sim_node_set_disk_size(fx.node, 1);
+    fx_settle(&fx);
+    assert_int_equal(fx.wal->n_ready, WAL_READY_FILES_MIN);
+    budget.stalled_until_ms = UINT64_MAX;
+    fx_settle(&fx);
+    assert_int_equal(fx.wal->n_ready, WAL_SPARE_FILES);
+    fx_free(&fx);
+}
+
 /* The compaction of several partitions can queue many files' worth of entries before the first is written. */
 static void a_long_queue_that_was_accepted_fits_on_the_disk(void **state)
 {
@@ -797,6 +818,8 @@ static void free_dead_files_with(uint64_t free_bytes)
     assert_true(fx.wal->stalled);
     assert_int_equal(fx.wal->n_ready, WAL_SPARE_FILES);
     fx_trim(&fx, 1, next);
+    fx_settle(&fx);
+    assert_true(fx.wal->params.budget->stalled_until_ms > 0); /* other logs would give it their recycled files */
 
     uint64_t full_bytes = fx_stats(&fx).bytes_total;
 
@@ -978,6 +1001,7 @@ int main(void)
         cmocka_unit_test(a_full_disk_refuses_and_recovers),
         cmocka_unit_test(a_log_that_has_used_up_its_files_still_starts),
         cmocka_unit_test(what_another_log_takes_of_the_disk_counts_at_once),
+        cmocka_unit_test(a_log_gives_up_its_recycled_files_for_one_that_waits_for_space),
         cmocka_unit_test(a_long_queue_that_was_accepted_fits_on_the_disk),
         cmocka_unit_test(neither_starting_nor_freeing_needs_new_space),
         cmocka_unit_test(a_file_is_freed_when_only_the_kept_end_is_left),
