@@ -97,6 +97,20 @@ static void note_erased_chores(void)
     s.erased = erased;
 }
 
+/* A queue counts a failed record that was erased until a member's fetch finds it missing. Nothing waits then. */
+static bool has_only_erased_chores(const struct account_ledger *l, const Cairn__Native__GroupLag *lag)
+{
+    if (l != &s.share || lag->n_partitions != 1) {
+        return false;
+    }
+    int64_t at = lag->partitions[0]->offset;
+
+    while (at < s.topics[CHORES].end && oracle_is_erased(s.fleet->oracle, s.topics[CHORES].group, at)) {
+        at++;
+    }
+    return at == s.topics[CHORES].end && at > lag->partitions[0]->offset;
+}
+
 /* With @must_warn, it also waits for a warning about any record that is left. */
 static void await_fit(struct account_ledger *l, bool must_warn)
 {
@@ -109,7 +123,8 @@ static void await_fit(struct account_ledger *l, bool must_warn)
 
         note_erased_chores();
         bool fits = ledger_fits(c->oracle, l, lag, !s.caller->may_be_stale, why);
-        if (fits && (!must_warn || l->last.unread_records + l->last.retrying_records == 0 || lag->n_alarms > 0)) {
+        bool is_finished = l->last.unread_records + l->last.retrying_records == 0 || has_only_erased_chores(l, lag);
+        if (fits && (!must_warn || is_finished || lag->n_alarms > 0)) {
             return;
         }
         ORACLE_CHECK(c->oracle, sim_world_now(c->world) <= end_ns, "account: %s%s", why,
@@ -328,10 +343,14 @@ static void delete_group(struct account_ledger *l)
     m.groups = &(char *){TEXT(l->group)};
     m.n_groups = 1;
     (void)ask(coordinator_of(l), &m, ERR_GROUP_NOT_FOUND);
+    bool was_repeated = s.caller->in_doubt;
     /* After a fault, the retry topic may not have learnt which retries are finished. */
     int64_t doubt = s.caller->fault_ns != fault_ns || s.fleet->params->mixed ? UNBOUNDED : 0;
     ledger_change(l, -unread - (s.others_delete ? l->last.retrying_records + l->last.lost_records : 0), doubt - unread);
     await_fit(l, false);
+    if (was_repeated) { /* a node that had stalled may still work on the first request, and delete the new commits */
+        sim_world_run_for(s.fleet->world, SIM_S);
+    }
     if (s.topics[RETRY].committed) {
         commit(l, RETRY, MAX(s.topics[RETRY].position, s.topics[RETRY].start));
     }
