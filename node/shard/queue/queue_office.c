@@ -216,6 +216,7 @@ static bool open_desk(struct queue_office *o, struct queue *q)
     }
     q->desk->office = o;
     q->desk->queue = q;
+    q->desk->least_ahead_ms = INT64_MAX;
     q->desk->rules = queue_book_find(shard_queues(o->shard)->book, q->group);
     queue_inherit_locks(q->desk);
     q->desk->step = q->move != 0 && MUTANT(MOVE_UNDER_NEW_NUMBER) ? MOVE_HOMELESS : MOVE_PACKING;

@@ -58,6 +58,7 @@ struct queue_desk {
     bool busy[JOBS];
     bool hungry;       /* members want more than is ready */
     uint64_t sweep_ms; /* no lock and no delay ends before */
+    int64_t least_ahead_ms; /* the wall clock has been ahead of the monotonic one by at least this much */
     struct queue_expiries {
         uint32_t count; /* how often locks have expired, with no long pause in between */
         uint32_t lock_ms;

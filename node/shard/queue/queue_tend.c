@@ -95,12 +95,16 @@ void queue_inherit_locks(struct queue_desk *d)
     }
 }
 
-/* The wall clock only says how much of a delay has passed under earlier leaders. A wrong one cannot prolong it. */
+/* The wall clock only says how much of a delay has passed before its failure was committed, or under earlier leaders.
+ * A wrong one cannot prolong it, and a jump ahead during this leadership does not count. */
 static void begin_delays(struct queue_desk *d)
 {
+    int64_t ahead_ms = office_wall_ms(d->office) - (int64_t)d->office->now_ms;
+
+    d->least_ahead_ms = MUTANT(CLOCK_JUMP_ENDS_DELAY) ? ahead_ms : MIN(d->least_ahead_ms, ahead_ms);
     queue_for_each (i, d->queue, QUEUE_RELEASED) {
         const struct queue_item *item = &d->queue->items[i];
-        int64_t passed_ms = office_wall_ms(d->office) - item->last_ms;
+        int64_t passed_ms = d->least_ahead_ms + (int64_t)d->office->now_ms - item->last_ms;
         passed_ms = passed_ms < 0 ? 0 : passed_ms > item->delay_ms ? item->delay_ms : passed_ms;
         queue_time(d, i, QUEUE_DELAYED, MUTANT(RETRY_WITHOUT_DELAY) ? 0 : item->delay_ms - (uint64_t)passed_ms);
     }

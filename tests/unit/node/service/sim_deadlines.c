@@ -189,18 +189,18 @@ static bool producer_id_has_expired(void)
 /* ---- share groups ------------------------------------------------------------------------------------------------ */
 
 static Cairn__Native__QueueAck held;
+static struct door_conn *queue_member;
 
 /* The connection stays open, because its end would release the record. @type 0: takes the record. */
-static void call_queue(uint32_t type)
+static uint32_t send_to_queue(uint32_t type)
 {
     Cairn__Native__QueueFetchRequest m = CAIRN__NATIVE__QUEUE_FETCH_REQUEST__INIT;
     Cairn__Native__QueuePartition part = CAIRN__NATIVE__QUEUE_PARTITION__INIT;
-    static struct door_conn *c;
     static unsigned node;
 
     if (type == 0 || node != await_leader(topic_group())) {
         node = await_leader(topic_group());
-        c = door_connect(&d, node);
+        queue_member = door_connect(&d, node);
     }
     held.type = type;
     part.topic_id = topic_id();
@@ -213,7 +213,14 @@ static void call_queue(uint32_t type)
     m.max_records = type == 0;
     m.max_wait_ms = 5000;
     m.stored_locks = true;
-    struct door_answer *a = door_wait(c, door_send(c, CALL_QUEUE_FETCH, &m.base, NULL, 0), LIMIT_MS);
+    return door_send(queue_member, CALL_QUEUE_FETCH, &m.base, NULL, 0);
+}
+
+static void call_queue(uint32_t type)
+{
+    uint32_t request = send_to_queue(type);
+    struct door_answer *a = door_wait(queue_member, request, LIMIT_MS);
+
     assert_non_null(a);
     if (type == 0) {
         Cairn__Native__QueueFetchResponse *r =
@@ -474,10 +481,8 @@ static unsigned await_end(const struct deadline *t)
     }
 }
 
-static void run_seed(uint64_t seed)
+static void start_cluster(uint64_t seed)
 {
-    const struct deadline *t = &deadlines[(seed - 1) % (sizeof deadlines / sizeof deadlines[0])];
-
     sim_rng_init(&rng, seed);
     door_defaults(&d);
     d.seed = seed;
@@ -486,6 +491,13 @@ static void run_seed(uint64_t seed)
     admin = door_connect_admin(&d, 1);
     set_config("offsets.topic.num.partitions", "1");
     assert_int_equal(door_create_topic(&d, "t", 1, 3, &topic), 0);
+}
+
+static void run_seed(uint64_t seed)
+{
+    const struct deadline *t = &deadlines[(seed - 1) % (sizeof deadlines / sizeof deadlines[0])];
+
+    start_cluster(seed);
     t->begin();
     began_ms = true_ms();
     unsigned changes = await_end(t);
@@ -505,9 +517,34 @@ static void no_deadline_restarts_with_its_leader(void **state)
     }
 }
 
+static void a_clock_that_jumps_during_a_release_does_not_shorten_the_delay(void **state)
+{
+    start_cluster(first_seed);
+    take_record();
+    held.delay_ms = DELAY_MS;
+    for (unsigned i = 0; i < d.n; i++) {
+        sim_node_stall_disk(d.nodes[i].machine, sim_world_now(d.world) + 500 * SIM_MS);
+    }
+    (void)send_to_queue(ACK_RELEASE);
+    door_run(&d, 50);
+    for (unsigned i = 0; i < d.n; i++) {
+        sim_node_set_clock(d.nodes[i].machine, 5000, 0);
+    }
+    door_run(&d, DELAY_MS - EARLY_MS);
+    if (delay_has_ended()) {
+        oracle_violation(d.sim->oracle, "deadlines: a retry's delay has ended early after a jump of the clock");
+    }
+    door_run(&d, 3 * EARLY_MS);
+    assert_true(delay_has_ended());
+    (void)teardown_backup(NULL);
+}
+
 int main(int argc, char **argv)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(no_deadline_restarts_with_its_leader)};
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(no_deadline_restarts_with_its_leader),
+        cmocka_unit_test(a_clock_that_jumps_during_a_release_does_not_shorten_the_delay),
+    };
 
     if (argc > 1) {
         first_seed = strtoull(argv[1], NULL, 10);
