@@ -146,6 +146,7 @@ static void check_budgets(void)
 static void check_reported_directory(const Cairn__Native__ClusterStatusResponse *status, uint32_t dir)
 {
     uint64_t limit_bytes = 0;
+    uint64_t full_logs = 0; /* each reports a limit below its size, which may take a byte from the sum */
     uint64_t least_percent = UINT64_MAX;
     uint64_t most_percent = 0;
 
@@ -153,6 +154,7 @@ static void check_reported_directory(const Cairn__Native__ClusterStatusResponse 
         const Cairn__Native__ShardStatus *shard = status->shards[i];
         if (dir_of_shard(i) == dir) {
             limit_bytes += shard->log_bytes_max;
+            full_logs += shard->log_bytes == shard->log_bytes_max + 1;
             least_percent = MIN(least_percent, shard->log_bytes * 100 / shard->log_bytes_max);
             most_percent = MAX(most_percent, shard->log_bytes * 100 / shard->log_bytes_max);
         }
@@ -161,7 +163,8 @@ static void check_reported_directory(const Cairn__Native__ClusterStatusResponse 
         DEMAND(limit_bytes <= run.door.log_dir_sizes_bytes[dir], "directory %u reports more than its disk", dir);
         return;
     }
-    DEMAND(limit_bytes == budget_bytes(dir) - logs_in(dir) * RESERVE_BYTES,
+    uint64_t expected_bytes = budget_bytes(dir) - logs_in(dir) * RESERVE_BYTES;
+    DEMAND(limit_bytes <= expected_bytes && limit_bytes + full_logs >= expected_bytes,
            "the limits of directory %u add up to %" PRIu64 " bytes", dir, limit_bytes);
     DEMAND(most_percent <= least_percent + 1, "the logs of directory %u are from %" PRIu64 " to %" PRIu64 " %% full",
            dir, least_percent, most_percent);
