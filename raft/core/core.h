@@ -232,7 +232,7 @@ void core_rest(struct core *core);
  * Errors: ERR_INVALID not allowed (an install has overtaken it: discard the snapshot); ERR_SHUTDOWN. */
 int core_snapshot_meta(const struct core *core, uint64_t index, struct core_snapshot_meta *out) MUST_USE;
 int core_snapshot(struct core *core, uint64_t index, uint64_t first_kept) MUST_USE;
-/* The owner has applied the entries up to @index before this start, so they are committed.
+/* The owner has applied the entries up to @index before this start, or knows otherwise that they are committed.
  * Errors: ERR_INVALID this replica leads or installs, or has not stored them; ERR_SHUTDOWN. */
 int core_learn_commit(struct core *core, uint64_t index) MUST_USE;
 bool core_installing(const struct core *core); /* an install was given to persist() but is not durable yet */

@@ -585,6 +585,7 @@ uint64_t extract_added(const struct group *g);                                  
 int extract_read_head(const struct entry *head, uint64_t index, struct group_extract *out) MUST_USE;
 int extract_tell(struct group *g) MUST_USE; /* the owner, if there is an extract */
 void extract_log_was_cut(struct group *g);
+void extract_learn_commit(struct group *g); /* in each turn of a replica that does not lead */
 
 /* install_extract.c */
 /* Fetch the extract of member @from, if it stands for the entry @index, which has rotted or must make room. */

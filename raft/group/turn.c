@@ -294,6 +294,9 @@ void group_turn(struct group *g, uint32_t *budget)
     if (g->state_changed) {
         follow_state(g);
     }
+    if (!g->leading) {
+        extract_learn_commit(g);
+    }
     if (!group_apply(g, budget)) {
         group_dirty(g);
     }

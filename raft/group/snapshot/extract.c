@@ -360,6 +360,18 @@ int extract_begin_from(struct group *g, struct extract_source source)
     return rv;
 }
 
+/* The pass goes on only when the extract's entries are applied. After a start, a leader would learn that they are
+ * committed only from a follower that has caught up, and that follower may need the whole extract for this. */
+void extract_learn_commit(struct group *g)
+{
+    const struct group_extract *x = &g->extracts.now;
+
+    if (x->rest_end != 0 && core_commit(g->core) < x->index && core_term_at(g->core, x->index) == x->term &&
+        !MUTANT(HALF_EXTRACT_AWAITS_COMMIT) && core_learn_commit(g->core, x->index) == 0) {
+        group_dirty(g);
+    }
+}
+
 int group_extract_begin(struct group *g, uint64_t *ticket)
 {
     int rv = g->state != GROUP_OPEN || g->install != NULL || install_mends(g) || g->applied < g->extracts.now.index

@@ -800,6 +800,52 @@ static void a_half_rewritten_extract_with_a_corrupt_entry_is_repaired(void **sta
     fleet_close(&cl);
 }
 
+/* Compaction is due only if @batches are more than the extract has. */
+static void write_and_compact(unsigned batches)
+{
+    write_batches(batches);
+    assert_true(sim_node_call(fleet_node(&cl, VICTIM)->machine, compact, fleet_node(&cl, VICTIM)->control));
+    assert_true(sim_node_call(fleet_node(&cl, 1)->machine, compact, fleet_node(&cl, 1)->control));
+}
+
+static bool victim_serves(struct fleet *fleet, void *data)
+{
+    return replica(VICTIM, partition) != NULL && replica(VICTIM, partition)->ready;
+}
+
+/* Node 2 needs the extract before the leader can commit anything, and node 1 is gone. */
+static void a_restarted_leader_finishes_the_extract_that_its_only_follower_needs(void **state)
+{
+    build();
+    struct group *g = replica(VICTIM, partition);
+    struct group_ops without_snapshots = *g->ops;
+    uint64_t follower_end = core_last(replica(2, partition)->core);
+
+    fleet_kill(&cl, 2, SIM_END_KILL);
+    fleet_run(&cl, 3000);
+    write_and_compact(2 * BATCHES);
+    fleet_run(&cl, 2000);
+    assert_true(core_first(g->core) > follower_end + 1);
+    without_snapshots.encode = NULL;
+    g->ops = &without_snapshots;
+    write_and_compact(4 * BATCHES);
+    fleet_run(&cl, 2000);
+    assert_true(group_extract(g)->index > snapshots_newest_index(g));
+    g->host->params.snapshots.segment_bytes = 8 << 10;
+    struct partition *p = partition_find(shards_at(fleet_node(&cl, VICTIM)->control->shards, 0), partition);
+    p->compaction_pause = UINT8_MAX;
+    write_and_compact(8 * BATCHES);
+    p->compaction_pause = 0;
+    assert_true(fleet_run_until(&cl, is_half_rewritten, g, 60000));
+
+    fleet_kill(&cl, 1, SIM_END_KILL);
+    fleet_kill(&cl, VICTIM, SIM_END_POWER);
+    fleet_start(&cl, VICTIM);
+    fleet_start(&cl, 2);
+    assert_true(fleet_run_until(&cl, victim_serves, NULL, 60000));
+    fleet_close(&cl);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -809,6 +855,7 @@ int main(void)
         cmocka_unit_test(two_replicas_leap_over_an_entry_that_the_third_has_cut_off),
         cmocka_unit_test(a_peers_extract_replaces_a_corrupt_entry_that_the_others_have_compacted),
         cmocka_unit_test(a_half_rewritten_extract_with_a_corrupt_entry_is_repaired),
+        cmocka_unit_test(a_restarted_leader_finishes_the_extract_that_its_only_follower_needs),
         cmocka_unit_test(rot_that_was_found_and_has_no_copy_stops_no_start),
         cmocka_unit_test(producers_wait_for_a_pass_and_lose_nothing),
         cmocka_unit_test(producers_wait_for_the_cleaner_and_are_not_refused),
