@@ -51,6 +51,20 @@ static void a_follower_takes_only_the_part_of_a_message_that_fits(void **state)
     assert_in_range(space_takes(g, last, message, ENTRIES), 1, ENTRIES / 2);
 }
 
+static void a_follower_takes_no_batch_into_the_room_that_is_kept_for_compaction(void **state)
+{
+    fill_to(70);
+    unsigned follower = (door_leader(&d, &topic, 0) % d.n) + 1;
+    uint64_t group = metadata_fsm_topic(metadata(), &topic)->partitions[0].group;
+    struct group *g = partition_find(shard_of_node(follower, 0), group)->replica.group;
+    uint64_t last = core_last(group_core(g));
+    struct entry *batch = &(struct entry){.index = last + 1, .kind = ENTRY_BATCH, .length = 100};
+
+    assert_int_equal(space_takes(g, last, &batch, 1), 1);
+    wal_keep_room(shard_wal(shard_of_node(follower, 0)), LOG_BYTES / 2);
+    assert_int_equal(space_takes(g, last, &batch, 1), 0);
+}
+
 static void only_a_log_that_starts_above_its_limit_may_exceed_it(void **state)
 {
     fill_to(70);
@@ -89,6 +103,8 @@ int main(void)
                                         teardown_backup),
         cmocka_unit_test_setup_teardown(a_follower_takes_only_the_part_of_a_message_that_fits, setup_small,
                                         teardown_backup),
+        cmocka_unit_test_setup_teardown(a_follower_takes_no_batch_into_the_room_that_is_kept_for_compaction,
+                                        setup_small, teardown_backup),
         cmocka_unit_test_setup_teardown(only_a_log_that_starts_above_its_limit_may_exceed_it, setup_small,
                                         teardown_backup),
         cmocka_unit_test_setup_teardown(a_full_node_is_relieved_although_the_leader_keeps_changing, setup_small,

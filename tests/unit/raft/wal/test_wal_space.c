@@ -567,6 +567,38 @@ static void what_another_log_takes_of_the_disk_counts_at_once(void **state)
     fx_free(&fx);
 }
 
+static void a_small_log_is_cleaned_when_another_one_has_nearly_filled_the_directory(void **state)
+{
+    struct wal_budget budget = {.n_logs = 2};
+    struct wal_space space;
+    struct fx fx;
+
+    fx_init(&fx, 36);
+    fx.params.budget = &budget;
+    fx.params.size_max_bytes = 64u << 20;
+    fx_open(&fx);
+    fx_create(&fx, 1, 11, true);
+    fx_create(&fx, 2, 12, true);
+    for (uint64_t i = 1; i <= 200; i += 5) {
+        fx_append(&fx, 1, i, 5, 1, 5000);
+        fx_append(&fx, 2, i, 5, 1, 5000);
+    }
+    fx_trim(&fx, 2, 201);
+    fx_settle(&fx);
+    wal_space(fx.wal, &space);
+    uint64_t own_bytes = space.own_bytes;
+    assert_true(space.own_dead_bytes > own_bytes / 3); /* half of each file is live, so cleaning can wait */
+
+    uint64_t other_bytes = (space.limit_bytes / 100 * WAL_LEVEL_BEHIND) - own_bytes;
+    budget.used_bytes += other_bytes;
+    budget.live_bytes += other_bytes;
+    fx_settle(&fx);
+    wal_space(fx.wal, &space);
+    assert_true(space.own_bytes < own_bytes / 4 * 3);
+    fx_assert_log(&fx, 1, 1, 200);
+    fx_free(&fx);
+}
+
 static void a_log_gives_up_its_recycled_files_for_one_that_waits_for_space(void **state)
 {
     struct wal_budget budget = {.n_logs = 2};
@@ -1002,6 +1034,7 @@ int main(void)
         cmocka_unit_test(a_log_that_has_used_up_its_files_still_starts),
         cmocka_unit_test(what_another_log_takes_of_the_disk_counts_at_once),
         cmocka_unit_test(a_log_gives_up_its_recycled_files_for_one_that_waits_for_space),
+        cmocka_unit_test(a_small_log_is_cleaned_when_another_one_has_nearly_filled_the_directory),
         cmocka_unit_test(a_long_queue_that_was_accepted_fits_on_the_disk),
         cmocka_unit_test(neither_starting_nor_freeing_needs_new_space),
         cmocka_unit_test(a_file_is_freed_when_only_the_kept_end_is_left),
