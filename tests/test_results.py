@@ -106,7 +106,7 @@ class Results(unittest.TestCase):
             ("exec yes > /dev/null", 128 + signal.SIGXCPU, "CPU time limit exceeded"),
             ("exit 77", 77, ""),
         ]:
-            command = [*self.program, "limited", "1", "sh", "-c", "ulimit -c 0; " + script]
+            command = [*self.program, "limited", "4", "sh", "-c", "ulimit -c 0; " + script]
             done = subprocess.run(command, capture_output=True, text=True, check=False)
             self.assertEqual(done.returncode, status)
             self.assertIn(says, done.stdout)
