@@ -23,7 +23,8 @@ struct awaited_partition {
     uint64_t moved_ms;   /* ... and since when in this round */
     uint32_t still_rounds;
     bool left_behind;
-    int64_t rejoins_at; /* then: the source's end in an earlier round; INT64_MAX: not known */
+    bool had_no_end;    /* the last round that waited for it did not know the source's end */
+    int64_t rejoins_at; /* if it is left behind: the source's end in an earlier round; INT64_MAX: not known */
     uint64_t rejoin_ms; /* the time of that round */
 };
 
@@ -42,7 +43,7 @@ int offsets_wait_begin(struct offsets_wait *w, const struct mirror_round *round)
     if (all == NULL) {
         return ERR_NOMEM;
     }
-    w->polled_ms = env_now_ms(round->service->env);
+    w->began_ms = w->polled_ms = env_now_ms(round->service->env);
     for (uint32_t i = 0; i < round->n_partitions; i++) {
         uint32_t at = next;
         while (at < w->n_partitions && w->partitions[at].group != round->partitions[i].group) {
@@ -194,10 +195,18 @@ static void prepare_groups(struct offsets_wait *w, struct mirror_round *round)
 
 /* ---- waiting ---- */
 
+/* Outages of the source do not add up: one has ended when records arrive, or when the source tells its end again. */
 static void observe(struct awaited_partition *a, const struct job_partition *p, uint64_t now_ms)
 {
+    bool has_moved = p->here.last_stable > a->last_stable && !(MUTANT(SOURCE_OUTAGES_ADD_UP) && p->source_end < 0);
+
     assert(a->group == p->group);
-    if (!is_behind(p) || (p->source_end >= 0 && p->here.last_stable > a->last_stable)) {
+    if (a->had_no_end && p->source_end >= 0 && !MUTANT(OFFSETS_PASS_AFTER_OUTAGE)) {
+        a->had_no_end = false;
+        a->left_behind = false;
+        a->still_rounds = 0;
+    }
+    if (!is_behind(p) || has_moved) {
         a->last_stable = p->here.last_stable;
         a->moved_ms = now_ms;
         a->still_rounds = 0;
@@ -216,13 +225,15 @@ static bool has_run_out(const struct offsets_wait *w, struct awaited_partition *
     bool first_copy = p->here.group != 0 && !p->here.first_copy_done;
     bool too_long = w->waited_ms >= (first_copy ? FIRST_COPY_WAIT_MAX_MS : WAIT_MAX_MS);
     bool still = w->polled_ms - a->moved_ms >= STILL_MS;
+    bool asks_again = p->source_end < 0 && w->polled_ms - w->began_ms >= STILL_MS;
 
+    a->had_no_end = p->source_end < 0;
     a->still_rounds += still;
     if (too_long || a->still_rounds >= STILL_ROUNDS) {
         a->left_behind = true;
         a->rejoins_at = INT64_MAX;
     }
-    return too_long || still;
+    return too_long || still || asks_again;
 }
 
 static void note_wait(const struct offsets_wait *w, struct mirror_round *round, const struct job_partition *p)

@@ -14,6 +14,7 @@ struct offsets_wait {
     uint32_t n_partitions;
     uint32_t n_left_behind;
     uint64_t waited_ms; /* since offsets were last stored, without the time between rounds */
+    uint64_t began_ms;  /* this round's wait */
     uint64_t polled_ms;
 };
 

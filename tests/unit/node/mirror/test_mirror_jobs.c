@@ -331,6 +331,50 @@ static void offsets_wait_only_once_for_a_partition_that_gets_no_further(void **s
     assert_true(has_note("offsets_ahead_of_records", "has stopped"));
 }
 
+/* Each round begins during an outage, so none learns where the partition ends. */
+static void short_outages_of_a_leader_do_not_add_up(void **state)
+{
+    struct source_partition *p = output->partitions[0];
+
+    append(input, 10);
+    mirror_all();
+    expect_stored_within("g", 3, ROUNDS_MS);
+    source_elect(p, -1);
+    commit_at_source("g", 7);
+    AWAIT(has_note("offsets_wait", "until the source tells where out-0 ends"));
+    for (unsigned i = 0; i < 4; i++) {
+        source_elect(p, 1);
+        append(output, 1);
+        AWAIT(end_here("out") == p->end);
+        source_elect(p, -1);
+        append(output, 1);
+        door_run(&d, 7000);
+        assert_int_equal(stored_offset("g", "in", 0), 3);
+    }
+    source_elect(p, 1);
+    AWAIT(stored_offset("g", "in", 0) == 7);
+    assert_int_equal(end_here("out"), p->end);
+}
+
+static void offsets_wait_again_when_a_leader_has_come_back(void **state)
+{
+    struct source_partition *p = output->partitions[0];
+
+    append(input, 10);
+    mirror_all();
+    source_elect(p, -1);
+    expect_stored_within("g", 3, 40000);
+    p->withheld = true;
+    source_elect(p, 1);
+    append(output, 1);
+    commit_at_source("g", 7);
+    door_run(&d, ROUNDS_MS);
+    assert_int_equal(stored_offset("g", "in", 0), 3);
+    p->withheld = false;
+    AWAIT(stored_offset("g", "in", 0) == 7);
+    assert_int_equal(end_here("out"), p->end);
+}
+
 static void offsets_do_not_pass_their_output_when_the_source_is_lost(void **state)
 {
     append(input, 10);
@@ -637,6 +681,8 @@ int main(int argc, char **argv)
         SCENE(a_retry_across_the_move_is_written_once),
         SCENE(offsets_wait_for_the_output),
         SCENE(offsets_wait_only_once_for_a_partition_that_gets_no_further),
+        SCENE(short_outages_of_a_leader_do_not_add_up),
+        SCENE(offsets_wait_again_when_a_leader_has_come_back),
         SCENE(offsets_do_not_pass_their_output_when_the_source_is_lost),
         SCENE(an_internal_topic_of_streams_holds_back_only_its_application),
         SCENE(a_long_first_copy_holds_back_only_its_own_offsets),

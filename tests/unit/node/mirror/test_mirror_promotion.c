@@ -161,7 +161,8 @@ static void disturb_source(void)
     } else if (choice < 4) {
         output->partitions[draw(PARTITIONS)]->withheld = true;
     } else if (choice < 5) {
-        source_elect(output->partitions[draw(PARTITIONS)], 1 + (int32_t)draw(SOURCE_BROKERS));
+        int32_t leader = 1 + (int32_t)draw(SOURCE_BROKERS);
+        source_elect(output->partitions[draw(PARTITIONS)], leader);
     } else if (choice < 6 && run.dead_broker == 0 && draw(2) == 0) {
         run.dead_broker = 1 + (int32_t)draw(SOURCE_BROKERS);
         source_kill(&source, run.dead_broker);
