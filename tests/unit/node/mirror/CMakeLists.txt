@@ -13,3 +13,7 @@ foreach(source ${tests})
 endforeach()
 set_tests_properties(test_mirror_erasure PROPERTIES LABELS "sim;heavy;full") # It simulates a year.
 cairn_label(heavy test_mirror_jobs test_mirror_readiness)
+foreach(name test_mirror_promotion test_mirror_swarm)
+    add_test(NAME ${name}_long COMMAND ${name} 5 300)
+    cairn_label(full ${name}_long)
+endforeach()

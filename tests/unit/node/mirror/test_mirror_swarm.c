@@ -93,7 +93,8 @@ static void remove_something(struct workload *part)
         int64_t offset = below((uint64_t)(below(8) == 0 ? p->end : safe) + 1);
         source_delete_records(p, offset);
     } else if (below(3) == 0) {
-        source_truncate(p, MAX(p->end - below(12), 0));
+        int64_t lost = below(12);
+        source_truncate(p, MAX(p->end - lost, 0));
         source_elect(p, (int32_t)below(SOURCE_BROKERS) + 1);
         part->may_stop = MIRROR_CAUSE_TRUNCATED;
     }

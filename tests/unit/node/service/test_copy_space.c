@@ -200,7 +200,7 @@ static void a_copy_that_replaces_a_dead_replica_fills_its_target_only_on_request
 {
     set_config("copy.max.bytes.per.second", "10000000");
     fill_node("t", "123", 30);
-    fill_node("old", "4", 65);
+    fill_node("old", "4", 68);
     move("t", "124");
     door_kill(&d, 3);
     pass_seconds(20);

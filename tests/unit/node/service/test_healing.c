@@ -42,11 +42,17 @@ static struct service *metadata_leader(void)
     return node_service(d.nodes[cluster_leader_of(node_cluster(d.nodes[0].node), METADATA_GROUP, NULL) - 1].node);
 }
 
+/* The finding comes with the plan, a moment before its first moves. */
+static bool has_healed_what_fits(void)
+{
+    return replicas_on(LOST) < REPLICAS_OF_NODE && healing_lacks_room() && !any_moves();
+}
+
 static void heal_what_fits(void)
 {
     begin(4, 77);
     lose_node(LOST);
-    WRITE_UNTIL(healing_lacks_room() && !any_moves())
+    WRITE_UNTIL(has_healed_what_fits())
     assert_in_range(replicas_on(LOST), 1, REPLICAS_OF_NODE - 3);
     assert_in_range(fullest_percent(), 80, ROOM_FIT_PERCENT + NOISE_PERCENT);
 }
@@ -339,7 +345,7 @@ static void healing_stops_at_the_limit_in_an_older_cluster(void **state)
     fill_to(77);
     load.phase = "healing";
     lose_node(LOST);
-    WRITE_UNTIL(healing_lacks_room() && !any_moves())
+    WRITE_UNTIL(has_healed_what_fits())
     assert_in_range(fullest_percent(), 80, ROOM_FIT_PERCENT + NOISE_PERCENT);
 }
 
