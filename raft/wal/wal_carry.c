@@ -582,6 +582,26 @@ bool wal_cleaner_is_busy(const struct wal *wal)
            env_now_ms(wal->env) < atomic_load_explicit(&wal->params.budget->cleaning_until_ms, memory_order_relaxed);
 }
 
+bool wal_clean_now(struct wal *wal)
+{
+    struct wal_space space;
+
+    if (!wal->carry.active && wal->n_copies == 0 && !wal->closing) {
+        wal_space(wal, &space);
+        wal->carry_due = true;
+        choose(wal, &space);
+        if (wal->carry.active) {
+            env_wake(wal->env);
+        }
+    }
+    for (uint32_t s = 0; s < wal->n_slots && !wal->carry.active; s++) {
+        if (wal->slots[s] != NULL && wal->slots[s]->state != WAL_FILE_CURRENT && wal->slots[s]->live_entries == 0) {
+            return true;
+        }
+    }
+    return wal->carry.active;
+}
+
 /* Each flush is padded to whole blocks, so small steps that are flushed one by one can take more space than they free. */
 static bool collects_steps(const struct wal *wal)
 {

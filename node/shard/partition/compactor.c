@@ -13,7 +13,7 @@
 #include "proto/base/mutant.h"
 #include "raft/group/copy/copy.h"
 #include "raft/group/export.h"
-#include "raft/wal/wal.h"
+#include "raft/wal/wal_purge.h"
 
 #define PACED_STEP_BYTES (64u << 10)
 #define PACED_IDLE_MS 1000 /* after so long without batches, there are no producers to yield to */
@@ -140,7 +140,8 @@ static bool yields(struct compactor *c)
 }
 
 /* What a head has freed is free only when the cleaner has dropped its files. Passes are faster than the cleaner, so
- * they would fill the log, whether one has many segments or many follow each other. */
+ * they would fill the log, whether one has many segments or many follow each other. But a pass that waits for longer
+ * than the cleaner works falls behind the producers, whose new records then fill the log. */
 static bool awaits_cleaner(struct compactor *c)
 {
     struct shard *shard = shard_of(c);
@@ -155,7 +156,8 @@ static bool awaits_cleaner(struct compactor *c)
     if (!group_extract_has_room(c->partition->replica.group)) {
         return waited_ms < COMPACTOR_ROOM_MS;
     }
-    return waited_ms < COMPACTOR_CLEANER_MS && wal_cleaner_is_busy(shard->wal);
+    return waited_ms < COMPACTOR_CLEANER_MS &&
+           (MUTANT(PASS_AWAITS_IDLE_CLEANER) ? wal_cleaner_is_busy(shard->wal) : wal_clean_now(shard->wal));
 }
 
 static bool is_rewritten(const struct partition *p)

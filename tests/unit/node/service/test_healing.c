@@ -418,6 +418,28 @@ static void the_passes_of_many_partitions_do_not_outrun_the_cleaner(void **state
     assert_int_equal(d.full_lines, 0);
 }
 
+/* The keys repeat, so the log stays below its limit only while the passes are as fast as the producers. */
+static void passes_keep_up_with_updates_in_an_almost_full_log(void **state)
+{
+    start_with_segments(MIB / 2);
+    create_loaded_topic(2);
+    fill_to(82);
+    uint64_t keys = load.rounds;
+
+    set_topic_config("t", "segment.ms", "1000");
+    set_topic_config("t", "min.cleanable.dirty.ratio", "0.02");
+    set_topic_config("t", "cleanup.policy", "compact");
+    IDLE_UNTIL(leader_partition(&topic)->index.extract.bytes > 0)
+    door_run(&d, 30000);
+    load.phase = "updating";
+    for (uint64_t i = 0; i < 2 * keys; i++) {
+        load.rounds = i % keys;
+        write_round();
+        door_run(&d, 100);
+    }
+    assert_int_equal(d.full_lines, 0);
+}
+
 /* The padding in these logs counts as dead, but the cleaner cannot free it. */
 static void an_erasure_waits_instead_of_filling_the_log(void **state)
 {
@@ -663,6 +685,7 @@ int main(int argc, char **argv)
         SCENE(a_node_that_was_added_earlier_is_no_substitute_in_an_older_cluster),
         SCENE(a_compacted_replica_is_healed_only_with_room_for_its_passes),
         SCENE(the_passes_of_many_partitions_do_not_outrun_the_cleaner),
+        SCENE(passes_keep_up_with_updates_in_an_almost_full_log),
         SCENE(an_erasure_waits_instead_of_filling_the_log),
         SCENE(an_erasure_without_room_is_reported_although_the_cleaner_is_busy),
         SCENE(a_pass_that_runs_out_of_room_ends_and_is_reported),
