@@ -192,12 +192,20 @@ static bool are_open(void *data)
     return true;
 }
 
+static bool knows_mirror(void *data)
+{
+    const struct metadata_fsm *m = drill_metadata(data);
+
+    return m != NULL && metadata_fsm_mirror_named(m, MIRROR) != NULL;
+}
+
 /* By force, because the source's groups still have members. */
 static void promote(struct standby *s)
 {
     Cairn__Command__MetadataCommand command = CAIRN__COMMAND__METADATA_COMMAND__INIT;
     Cairn__Native__ChangeMirrorTopics change = CAIRN__NATIVE__CHANGE_MIRROR_TOPICS__INIT;
 
+    drill_await(&s->cluster, knows_mirror, &s->cluster, "the metadata is loaded");
     change.id = metadata_fsm_mirror_named(drill_metadata(&s->cluster), MIRROR)->id;
     change.state = MIRROR_PROMOTED;
     change.forced = true;
