@@ -241,6 +241,10 @@ json_t *mirrors_warn_of_repeats(struct cli *promoted, const MirrorStatus *m, con
     if (json_array_size(groups) > 0 && age_ms >= 0) {
         fprintf(stderr, "Their offsets were copied %.1f s before the promotion.\n", (double)age_ms / 1000);
     }
+    if (age_ms < 0 && (list == NULL || list->count > 0)) {
+        fprintf(stderr, "warning: the age of the copied group offsets is unknown. If a partition was far behind, an "
+                        "application that writes to it may skip input whose output is missing.\n");
+    }
     fprintf(stderr, "warning: exactly-once ends at a forced promotion. A job that repeats its input also repeats its "
                     "transactional output, unless that topic has once.by.\n");
     cairn_group_list_free(list);

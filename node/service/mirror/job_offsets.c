@@ -10,6 +10,7 @@
 #include "node/service/mirror/mirror_readiness.h"
 #include "node/service/mirror/offsets_wait.h"
 #include "node/service/service_internal.h"
+#include "proto/base/mutant.h"
 
 #define PAUSE_MS 5000
 #define REFRESH_MS 3600000 /* unchanged offsets are stored again, or they would expire */
@@ -132,6 +133,16 @@ static void list_topics(struct task *task)
     round_start(round, round->n_topics > 0 && !round_mirror(round)->spec->paused);
 }
 
+static void end_round(struct task *task)
+{
+    struct mirror_round *round = task->state;
+
+    if (task->status == TASK_FINISHED && (!round->incomplete || !MUTANT(LOST_SOURCE_ENDS_WARNING))) {
+        offsets_wait_warn(&((struct copying *)round->state)->wait, round);
+    }
+    mirror_round_stop(task);
+}
+
 static void copying_free(struct task *t)
 {
     struct copying *c = t->state;
@@ -167,7 +178,7 @@ static const struct job_step steps[] = {
 };
 
 const struct job_kind mirror_offsets_job = {
-    MIRROR_JOB(struct copying),
+    MIRROR_JOB_WITH_END(struct copying, end_round),
     .name = "mirror_offsets",
     .generation = mirror_job_generation,
     .tick = mirror_job_tick,

@@ -104,10 +104,12 @@ void mirror_job_tick(struct job *job);
 task_hook mirror_job_stop, mirror_round_init, mirror_round_stop, mirror_round_free;
 void mirror_round_check(const struct task *t);
 /* The fields of a struct job_kind whose instance state is a @type. */
-#define MIRROR_JOB(type)                                                                                               \
+#define MIRROR_JOB(type) MIRROR_JOB_WITH_END(type, mirror_round_stop)
+/* @end_round must call mirror_round_stop(). */
+#define MIRROR_JOB_WITH_END(type, end_round)                                                                           \
     .where = JOB_ON_METADATA_LEADER, .key_at = mirror_job_key_at, .instance.size = sizeof(type),                       \
     .instance.stop = mirror_job_stop, .has_own_finding = true,                                                         \
-    .round = {sizeof(struct mirror_round), mirror_round_init, mirror_round_stop, .free = mirror_round_free,            \
+    .round = {sizeof(struct mirror_round), mirror_round_init, end_round, .free = mirror_round_free,                    \
               .check = mirror_round_check}
 /* The instance state of @mirror's job. NULL: it does not run, or @mirror is NULL. */
 void *mirror_job_state(const struct service *s, const struct job_kind *kind, const struct metadata_mirror *mirror);

@@ -2,6 +2,7 @@
 
 #include <inttypes.h>
 #include <stdlib.h>
+#include <sys/param.h>
 
 #include "node/service/mirror/mirror_progress.h"
 #include "node/service/service_internal.h"
@@ -15,6 +16,7 @@
 #define WAIT_MAX_MS 300000
 #define FIRST_COPY_WAIT_MAX_MS 30000 /* it can take days. This is enough for a topic that is new */
 #define WARNING_AFTER_MS 60000
+#define WARNINGS_MAX 50
 #define REJOIN_LAG_MS 60000 /* a partition that is left behind is awaited again when its lag is below this */
 
 struct awaited_partition {
@@ -26,6 +28,8 @@ struct awaited_partition {
     bool had_no_end;    /* the last round that waited for it did not know the source's end */
     int64_t rejoins_at; /* if it is left behind: the source's end in an earlier round; INT64_MAX: not known */
     uint64_t rejoin_ms; /* the time of that round */
+    int64_t needed_end; /* the stored offsets may need its records up to here; 0: it has them; INT64_MAX: not known */
+    bool has_stopped;   /* when they were stored */
 };
 
 void offsets_wait_free(struct offsets_wait *w)
@@ -154,7 +158,7 @@ static bool hold_back_owner(struct mirror_round *round, const struct job_partiti
     return owned;
 }
 
-static void leave_behind(struct mirror_round *round, const struct job_partition *p)
+static void leave_behind(struct mirror_round *round, struct awaited_partition *a, const struct job_partition *p)
 {
     bool first_copy = p->here.group != 0 && !p->here.first_copy_done && !p->stopped;
 
@@ -163,12 +167,28 @@ static void leave_behind(struct mirror_round *round, const struct job_partition 
                    "group offsets no longer wait for the transaction that is open at offset %" PRId64,
                    p->here.last_stable);
     } else if (!hold_back_owner(round, p) && !first_copy) {
-        round_note(
-            round, MIRROR_OFFSETS_AHEAD, p->topic->name, p->number,
-            "group offsets no longer wait for this partition, which %s. After a forced promotion, an application "
-            "that writes to it would skip input whose output is missing",
-            p->stopped ? "has stopped" : "does not catch up");
+        a->needed_end = p->source_end >= 0 ? p->source_end : INT64_MAX;
+        a->has_stopped = p->stopped;
     }
+}
+
+void offsets_wait_warn(const struct offsets_wait *w, struct mirror_round *round)
+{
+    const struct metadata_fsm *m = service_metadata(round->service);
+    uint32_t notes_max = round->notes_max;
+
+    round->notes_max = round->notes.n + WARNINGS_MAX; /* other notes must not displace them */
+    for (uint32_t i = 0; i < w->n_partitions; i++) {
+        const struct awaited_partition *a = &w->partitions[i];
+        const struct metadata_partition *p = a->needed_end > 0 ? metadata_fsm_partition_of_group(m, a->group) : NULL;
+        if (p != NULL && topic_follows(&p->topic->mirroring)) {
+            round_note(round, MIRROR_OFFSETS_AHEAD, p->topic->name, (int32_t)p->partition,
+                       "group offsets no longer wait for this partition, which %s. After a forced promotion, an "
+                       "application that writes to it would skip input whose output is missing",
+                       a->has_stopped ? "has stopped" : "does not catch up");
+        }
+    }
+    round->notes_max = MAX(notes_max, round->notes.n);
 }
 
 static void prepare_groups(struct offsets_wait *w, struct mirror_round *round)
@@ -178,6 +198,7 @@ static void prepare_groups(struct offsets_wait *w, struct mirror_round *round)
     for (uint32_t i = 0; i < round->n_partitions; i++) {
         const struct job_partition *p = &round->partitions[i];
         struct awaited_partition *a = &w->partitions[i];
+        w->n_left_behind += a->left_behind || a->needed_end > 0;
         if (!a->left_behind) {
             continue;
         }
@@ -185,8 +206,7 @@ static void prepare_groups(struct offsets_wait *w, struct mirror_round *round)
             a->rejoins_at = p->source_end;
             a->rejoin_ms = w->polled_ms;
         }
-        w->n_left_behind++;
-        leave_behind(round, p);
+        leave_behind(round, a, p);
     }
     for (struct job_group *g = round->groups->first; g != NULL; g = g->next) {
         drop_offsets_beyond_end(round, g);
@@ -213,6 +233,12 @@ static void observe(struct awaited_partition *a, const struct job_partition *p, 
     }
     if (!is_behind(p) || (p->source_end >= 0 && p->here.last_stable >= a->rejoins_at)) {
         a->left_behind = false;
+    }
+    if (p->source_end >= 0) {
+        a->needed_end = MIN(a->needed_end, p->source_end);
+    }
+    if (!lacks_records(p) || p->here.end >= a->needed_end) {
+        a->needed_end = 0;
     }
     if (is_behind(p) && p->stopped) {
         a->left_behind = true;
@@ -280,6 +306,7 @@ enum offsets_verdict offsets_wait_poll(struct offsets_wait *w, struct mirror_rou
     }
     if (w->waited_ms >= STILL_MS && !round->incomplete) {
         note_wait(w, round, awaited);
+        offsets_wait_warn(w, round);
         round_show_notes(round);
     }
     return OFFSETS_POLL;

@@ -12,9 +12,9 @@
 struct offsets_wait {
     struct awaited_partition *partitions; /* in the order of the round's */
     uint32_t n_partitions;
-    uint32_t n_left_behind;
-    uint64_t waited_ms; /* since offsets were last stored, without the time between rounds */
-    uint64_t began_ms;  /* this round's wait */
+    uint32_t n_left_behind; /* or still without the records that stored offsets need */
+    uint64_t waited_ms;     /* since offsets were last stored, without the time between rounds */
+    uint64_t began_ms;      /* this round's wait */
     uint64_t polled_ms;
 };
 
@@ -28,6 +28,9 @@ enum offsets_verdict {
 int offsets_wait_begin(struct offsets_wait *w, const struct mirror_round *round) MUST_USE;
 /* After job_read_positions(). It leaves notes in the round. */
 enum offsets_verdict offsets_wait_poll(struct offsets_wait *w, struct mirror_round *round);
+/* Adds a note for each partition that the stored offsets are ahead of. Call it in every round, also in one that has not
+ * reached the source: that is when an operator decides about a forced promotion. */
+void offsets_wait_warn(const struct offsets_wait *w, struct mirror_round *round);
 void offsets_wait_free(struct offsets_wait *w);
 
 bool mirror_is_repartition_topic(const char *name); /* of Kafka Streams */

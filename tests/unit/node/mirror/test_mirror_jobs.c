@@ -390,6 +390,26 @@ static void offsets_do_not_pass_their_output_when_the_source_is_lost(void **stat
     assert_int_equal(stored_offset("g", "in", 0), 3);
 }
 
+static void the_warning_of_offsets_ahead_lasts_until_the_records_have_arrived(void **state)
+{
+    append(input, 10);
+    mirror_all();
+    output->partitions[0]->withheld = true;
+    append(output, 1);
+    expect_stored_within("g", 7, 30000);
+    source_kill(&source, 1);
+    source_kill(&source, 2);
+    for (unsigned s = 0; s < 90; s++) {
+        assert_true(has_note("offsets_ahead_of_records", "does not catch up"));
+        door_run(&d, 1000);
+    }
+    output->partitions[0]->withheld = false;
+    source_start(&source, 1);
+    source_start(&source, 2);
+    AWAIT(!has_note("offsets_ahead_of_records", ""));
+    assert_int_equal(end_here("out"), 1);
+}
+
 static void an_internal_topic_of_streams_holds_back_only_its_application(void **state)
 {
     struct source_topic *changelog = source_create(&source, "app-counts-changelog", 1);
@@ -684,6 +704,7 @@ int main(int argc, char **argv)
         SCENE(short_outages_of_a_leader_do_not_add_up),
         SCENE(offsets_wait_again_when_a_leader_has_come_back),
         SCENE(offsets_do_not_pass_their_output_when_the_source_is_lost),
+        SCENE(the_warning_of_offsets_ahead_lasts_until_the_records_have_arrived),
         SCENE(an_internal_topic_of_streams_holds_back_only_its_application),
         SCENE(a_long_first_copy_holds_back_only_its_own_offsets),
         SCENE(a_group_that_has_moved_is_never_set_back),
