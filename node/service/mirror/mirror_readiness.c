@@ -327,8 +327,8 @@ int mirror_readiness_report(struct service *s, const struct metadata_mirror *mir
         collect_other_jobs(&c);
         if (!mirror->spec->paused) {
             collect_job(&c, &mirror_readiness_job);
-            collect_offset_faults(&c);
         }
+        collect_offset_faults(&c);
         mirror_list_denied_writes(s, mirror, false, take_denied_write, &c);
     }
     assert(c.oldest_ms <= now_ms);
