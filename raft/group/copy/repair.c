@@ -327,10 +327,32 @@ static bool is_replaceable(const struct group *g)
     return voters >= 3 && (voters == config->n || g->wakeful); /* the metadata group always has learners */
 }
 
+/* The entry is kept only because it leads from the oldest snapshot to those that the owner needs, and all others have
+ * cut it off. It is then as good as a part of that snapshot. No two replicas can be in this state at once. */
+static bool spoils_snapshot(const struct group *g, const struct rotten *r)
+{
+    const struct core_config *config = core_config(g->core);
+
+    for (uint32_t i = 0; i < config->n; i++) {
+        if (config->members[i].id != g->replica && !set128_has(r->lacking, i)) {
+            return false;
+        }
+    }
+    for (uint32_t i = 0; i < g->snapshots.n; i++) {
+        if (g->snapshots.ladder[i].index >= r->index && g->snapshots.ladder[i].index < g->needed) {
+            return false;
+        }
+    }
+    return r->index < g->needed && g->needed <= g->applied && !MUTANT(UNNEEDED_ROT_STAYS);
+}
+
 static bool must_give_up(const struct group *g, const struct rotten *r)
 {
     if (in_extract(r->index)) {
         return allowed(g) == GROUP_REPAIRS_YES && is_replaceable(g); /* the others may not know the question */
+    }
+    if (spoils_snapshot(g, r)) {
+        return is_replaceable(g);
     }
     return r->index > g->applied && is_hopeless(g, r) && !install_leaps(g);
 }

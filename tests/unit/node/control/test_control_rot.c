@@ -808,6 +808,40 @@ static void write_and_compact(unsigned batches)
     assert_true(sim_node_call(fleet_node(&cl, 1)->machine, compact, fleet_node(&cl, 1)->control));
 }
 
+/* It has compacted the entry too, but has missed the snapshot at which the others have cut their logs. */
+static void a_replica_that_cannot_cut_off_a_corrupt_entry_is_replaced(void **state)
+{
+    build();
+    struct group *g = replica(VICTIM, partition);
+    const struct group_ops *ops = g->ops;
+    struct group_ops without_snapshots = *ops;
+    uint64_t id = g->replica;
+
+    without_snapshots.encode = NULL;
+    g->ops = &without_snapshots;
+    write_batches(1);
+    uint64_t index = g->applied;
+    struct wal_item item = *wal_index_at(&g->wal->index, index);
+    char path[ENV_PATH_MAX];
+
+    wal_path(g->host->wal, "wal", g->host->wal->slots[item.file]->sequence, path);
+    write_and_compact(2 * BATCHES);
+    assert_true(sim_node_call(fleet_node(&cl, 2)->machine, compact, fleet_node(&cl, 2)->control));
+    fleet_run(&cl, 2000);
+    write_batches(2);
+    g->ops = ops;
+    assert_true(core_first(replica(1, partition)->core) > index && core_first(replica(2, partition)->core) > index);
+    assert_true(core_first(g->core) <= index && g->needed > index && g->needed <= g->applied);
+    assert_true(fleet_node_flip_bit(fleet_node(&cl, VICTIM), path, item.position + WAL_ENTRY_OVERHEAD + 99, 0));
+    wal_cache_shrink(g->host->wal, 0);
+    fleet_run(&cl, 20000);
+    g = replica(VICTIM, partition);
+    assert_int_not_equal(g->replica, id);
+    assert_int_equal(g->applied, replica(1, partition)->applied);
+    assert_int_equal(group_rotten(g), 0);
+    fleet_close(&cl);
+}
+
 static bool victim_serves(struct fleet *fleet, void *data)
 {
     return replica(VICTIM, partition) != NULL && replica(VICTIM, partition)->ready;
@@ -855,6 +889,7 @@ int main(void)
         cmocka_unit_test(two_replicas_leap_over_an_entry_that_the_third_has_cut_off),
         cmocka_unit_test(a_peers_extract_replaces_a_corrupt_entry_that_the_others_have_compacted),
         cmocka_unit_test(a_half_rewritten_extract_with_a_corrupt_entry_is_repaired),
+        cmocka_unit_test(a_replica_that_cannot_cut_off_a_corrupt_entry_is_replaced),
         cmocka_unit_test(a_restarted_leader_finishes_the_extract_that_its_only_follower_needs),
         cmocka_unit_test(rot_that_was_found_and_has_no_copy_stops_no_start),
         cmocka_unit_test(producers_wait_for_a_pass_and_lose_nothing),
