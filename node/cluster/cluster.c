@@ -11,6 +11,7 @@
 #include "node/cluster/log_dirs.h"
 #include "node/fsm/cluster_features.h"
 #include "node/shard/shards_params.h"
+#include "proto/base/mutant.h"
 #include "raft/wal/wal_recovery.h"
 
 /* ---- messages of other nodes, and events of local replicas --------------------------------------------------- */
@@ -364,6 +365,9 @@ static int open_shards(struct cluster *c, const struct cluster_params *params, c
         .data = c,
     };
 
+    /* Replicas can catch up before the metadata tells the version. Without snapshots, they could not free those entries. */
+    _Static_assert(NODE_GROWTH_VERSION >= METADATA_SNAPSHOTS_VERSION, "the identity proves both");
+    c->metadata.snapshots_allowed = c->id.may_grow && !MUTANT(SNAPSHOTS_AWAIT_METADATA);
     c->log_limits = (struct log_limits){.max_bytes = params->log_max_bytes,
                                         .reserve_bytes = params->log_reserve_bytes,
                                         .is_auto = params->log_max_is_auto};
