@@ -375,6 +375,15 @@ static void check_renewals_wait(struct partial *p)
     }
 }
 
+/* A node looks twice a second for groups that it can give up. */
+static bool had_two_voters_just_now(struct partial *p, const struct metadata_partition *part)
+{
+    uint64_t *until_ns = &p->excused_until_ns[part->group % FLEET_PARTITIONS_MAX];
+
+    *until_ns = has_two_voters(p, part) ? now_ns(p) + SIM_S : *until_ns;
+    return now_ns(p) < *until_ns;
+}
+
 /* As the other nodes see it, because a victim whose loop hangs still takes itself for the leader. */
 static void check_leads_nothing(struct partial *p)
 {
@@ -387,8 +396,8 @@ static void check_leads_nothing(struct partial *p)
     bool leads = cluster_leader_of(witness, METADATA_GROUP, NULL) == victim;
 
     metadata_for_each_partition (part, cluster_metadata(witness)) {
-        leads |=
-            cluster_leader_of(witness, part->group, NULL) == victim && !is_new(p, part) && !has_two_voters(p, part);
+        leads |= cluster_leader_of(witness, part->group, NULL) == victim && !is_new(p, part) &&
+                 !had_two_voters_just_now(p, part);
     }
     if (leads) {
         oracle_violation(p->fleet->oracle, "%s: node %u leads a group, although its fault lasts", p->scene->name,

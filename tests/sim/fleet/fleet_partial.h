@@ -40,11 +40,12 @@ struct partial {
     bool is_starved[ORACLE_NODES_MAX]; /* with @starves_others: it has missed changes of the metadata, and may resign */
     unsigned first_victim;             /* as drawn; a scene may choose another one */
     struct fleet_node *victim;
-    uint64_t begin_ns;                           /* of the fault */
-    uint64_t begin_index;                        /* of the metadata, at that time */
-    uint64_t led_since_ns[FLEET_PARTITIONS_MAX]; /* when the victim was first seen to lead a later group */
-    uint64_t slow_since_ns;                      /* of the victim's disk, as it reports; 0: it is not slow */
-    bool had_two_voters[FLEET_PARTITIONS_MAX];   /* at the last step, by Raft group */
+    uint64_t begin_ns;                               /* of the fault */
+    uint64_t begin_index;                            /* of the metadata, at that time */
+    uint64_t led_since_ns[FLEET_PARTITIONS_MAX];     /* when the victim was first seen to lead a later group */
+    uint64_t slow_since_ns;                          /* of the victim's disk, as it reports; 0: it is not slow */
+    bool had_two_voters[FLEET_PARTITIONS_MAX];       /* at the last step, by Raft group */
+    uint64_t excused_until_ns[FLEET_PARTITIONS_MAX]; /* the victim may lead that group until then */
     uint64_t write_limit_ns; /* from any moment until every partition has acknowledged a newer batch */
     uint64_t revoke_at_ns;   /* after this much of the fault, the user is deleted */
     bool has_struck;         /* the second part of a scene has begun */
