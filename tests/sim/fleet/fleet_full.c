@@ -166,10 +166,11 @@ static bool lacks_deletion(const struct fleet *c, const struct partition *p)
     return false;
 }
 
-/* While an operator changes the members of one group after the other, some follower always lacks the last change. */
+/* While an operator changes the members of one group after the other, some follower always lacks the last change.
+ * The same goes for the barriers that a standby's requests add, of which followers learn only after a lull. */
 static bool is_behind(const struct fleet *c, const struct partition *p, const struct group_info *info)
 {
-    if (c->workload.operating && (c->params->renewals || c->params->moves)) {
+    if (c->standby != NULL || (c->workload.operating && (c->params->renewals || c->params->moves))) {
         return partition_fsm_high_watermark(p->fsm) < removed_end(c->oracle, p->replica.id) || lacks_deletion(c, p);
     }
     return info->applied < oracle_committed(c->oracle, p->replica.id);

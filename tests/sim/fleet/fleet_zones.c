@@ -12,6 +12,7 @@
 #include "node/fsm/cluster_features.h"
 #include "node/service/balance/service_balance.h"
 #include "node/service/consumer/service_group.h"
+#include "node/service/service_thread.h"
 #include "node/shard/shard_internal.h"
 
 #define RACKS 3
@@ -312,10 +313,14 @@ static void lose_rack(struct fleet *c)
 {
     uint64_t acks;
 
+    c->spares_hubs = true; /* the metadata group may need every remaining voter */
+    sim_world_run_for(c->world, 2 * SIM_MS * SERVICE_HUB_SILENT_MS);
+    await(c, "the end of the stalls", is_led, STEP_LIMIT_NS);
     for (unsigned i = leader(c)->i % RACKS; i < c->n; i += RACKS) {
         sim_node_kill(c->nodes[i].machine, SIM_END_POWER);
     }
     await(c, "the failover of a rack", is_led, FAILOVER_LIMIT_NS);
+    c->spares_hubs = false;
     acks = oracle_counts(c->oracle)->acks;
     sim_world_run_for(c->world, OUTAGE_NS);
     /* A client may wait for its request timeout at one silent node after the other. */
