@@ -163,7 +163,8 @@ static bool lacks_deletion(const struct fleet *c, const struct partition *p)
             return true;
         }
     }
-    return false;
+    /* The replicas that have applied it may all have restarted since. */
+    return partition_fsm_log_start(p->fsm) < removed_log_start(c->oracle, p->replica.id);
 }
 
 /* While an operator changes the members of one group after the other, some follower always lacks the last change.
