@@ -281,6 +281,21 @@ static void a_tombstone_stays_until_all_have_cleaned_and_its_time_is_over(void *
     assert_string_equal(after(log, 0), "b1c3");
 }
 
+/* Only the leader has cut its log after the tombstone. The others can do so after one more pass. */
+static void a_quiet_partition_is_compacted_for_a_follower_that_holds_up_a_tombstone(void **state)
+{
+    struct log *log = *state;
+
+    append(log, "abcd");
+    append(log, "A");
+    assert_string_equal(after(log, 0), "b1c2d3A4");
+    log->rules.dirty_ppm = 500000;
+    log->facts.cleaned_here = 5;
+    append(log, "e");
+    assert_string_equal(after(log, 999), "b1c2d3A4");
+    assert_string_equal(after(log, 1), "b1c2d3A4e5");
+}
+
 static void an_extract_ahead_of_the_marks_gives_no_bad_command(void **state)
 {
     struct log *log = *state;
@@ -708,6 +723,7 @@ int main(void)
         TEST(the_newest_records_stay_until_a_segment_of_bytes_or_time_has_passed),
         TEST(the_lags_outrank_the_ratio),
         TEST(a_tombstone_stays_until_all_have_cleaned_and_its_time_is_over),
+        TEST(a_quiet_partition_is_compacted_for_a_follower_that_holds_up_a_tombstone),
         TEST(an_extract_ahead_of_the_marks_gives_no_bad_command),
         TEST(open_and_aborted_transactions_replace_nothing),
         TEST(a_pass_with_too_many_keys_cleans_only_what_it_has_read),
