@@ -236,6 +236,23 @@ def replace(admin: Admin) -> None:
 # ---- the bucket ----
 
 
+def end_tiering(admin: Admin, topic: Topic) -> None:
+    """The command warns that it deletes records. LOST can miss a consumer that resets its offset and commits at once."""
+
+    def describe() -> list[dict]:
+        return admin.query("topic", "describe", topic.name)["partitions"]
+
+    local_starts = [(p.get("tiered") or {}).get("local_start", 0) for p in describe()]
+    off = {"remote.storage.enable": "false", "remote.log.delete.on.disable": "true", "local.retention.bytes": ""}
+    admin.alter(topic, off)
+    admin.wait(
+        "the records in the bucket are deleted",
+        lambda: all(p["log_start"] >= start for p, start in zip(describe(), local_starts, strict=False)),
+    )
+    for number, p in enumerate(describe()):
+        admin.record("skip", topic.id, group=None, partition=number, offsets=[0, p["log_start"]])
+
+
 def switch_tiering(admin: Admin) -> None:
     """switches tiering on or off for a topic that is not compacted"""
     topic = admin.any_topic(without="compaction")
@@ -243,8 +260,7 @@ def switch_tiering(admin: Admin) -> None:
         return
     if "tiering" in topic.features:
         topic.held = False  # the records that are only in the bucket are deleted, read or not
-        off = {"remote.storage.enable": "false", "remote.log.delete.on.disable": "true", "local.retention.bytes": ""}
-        admin.alter(topic, off)
+        end_tiering(admin, topic)
     else:
         admin.alter(topic, FEATURES["tiering"])
     topic.features ^= {"tiering"}
