@@ -237,7 +237,7 @@ def replace(admin: Admin) -> None:
 
 
 def end_tiering(admin: Admin, topic: Topic) -> None:
-    """The command warns that it deletes records. LOST can miss a consumer that resets its offset and commits at once."""
+    """The command warns that it deletes records. LOST can miss a consumer that skips them and commits at once."""
 
     def describe() -> list[dict]:
         return admin.query("topic", "describe", topic.name)["partitions"]
