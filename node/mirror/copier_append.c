@@ -12,6 +12,7 @@
 #define PROBE_EVERY_MS 30000
 #define CAUGHT_UP_EVERY_MS 3600000
 #define CAUGHT_UP_LEAST_MS 1000
+#define CONFIG_UNSEEN_MS 5000 /* in so long, a topic's configs can be changed, take effect and be changed back */
 /* The log's cache would keep a whole response in memory for a batch this small. */
 #define OWN_BUFFER_BELOW_BYTES 4096
 #define BATCH_OVERHEAD_BYTES 256 /* its entry and its proposal */
@@ -105,9 +106,8 @@ void copier_update_progress(struct copy_partition *p)
     progress_own_end(&p->progress, p->end);
 }
 
-/* A tombstone stays for delete.retention.ms. So none is lost while less time has passed since the partition had
- * everything, or since it got its first records. */
-static bool may_miss_tombstones(const struct copy_partition *p)
+/* Whether the partition has records, and more than @ms have passed since it had everything or got the first ones. */
+static bool is_behind_for(const struct copy_partition *p, int64_t ms)
 {
     const struct mirror_copier *c = p->topic->copier;
     int64_t safe_ms = MAX(MAX(p->follow.caught_up_ms, p->follow.first_records_ms), p->topic->complete_ms);
@@ -115,8 +115,30 @@ static bool may_miss_tombstones(const struct copy_partition *p)
     if (p->progress.caught_up) {
         safe_ms = MAX(safe_ms, wall_ms_of(c, p->progress.caught_up_ms));
     }
-    return p->topic->tombstone_ms >= 0 && p->log_start < p->next &&
-           cluster_wall_ms(c->cluster) - safe_ms > p->topic->tombstone_ms && !MUTANT(MIRROR_IGNORES_TOMBSTONES);
+    return p->log_start < p->next && cluster_wall_ms(c->cluster) - safe_ms > ms;
+}
+
+/* A tombstone stays for delete.retention.ms. */
+static bool may_miss_tombstones(const struct copy_partition *p)
+{
+    return p->topic->tombstone_ms >= 0 && is_behind_for(p, p->topic->tombstone_ms) &&
+           !MUTANT(MIRROR_IGNORES_TOMBSTONES);
+}
+
+/* The topic is not compacted, but may have been while the partition was behind. An erasure leaves the same holes, so
+ * they are only reported. A first copy meets old holes, and deduplication leaves new ones: these count only as they
+ * would in a compacted topic. Returns the time to store with them, or 0. */
+static int64_t unexpected_holes_ms(const struct copy_partition *p)
+{
+    const struct copy_topic *t = p->topic;
+    bool was_complete = p->follow.caught_up_ms != 0 || p->progress.caught_up || t->complete_ms != 0;
+    int64_t allowed_ms = MIN(t->delete_retention_ms, was_complete && !t->deduplicates ? CONFIG_UNSEEN_MS : INT64_MAX);
+
+    if (t->tombstone_ms >= 0 || metadata_fsm_version(cluster_metadata(t->copier->cluster)) < MIRROR_HOLES_VERSION ||
+        !is_behind_for(p, allowed_ms)) {
+        return 0;
+    }
+    return MAX(cluster_wall_ms(t->copier->cluster), 1);
 }
 
 /* The next leader takes the time since the last note for lag, so the notes must be well inside delete.retention.ms. */
@@ -239,6 +261,8 @@ static void fill(struct copy_partition *p, int64_t end, const struct follow_comm
     if (gap != NULL) {
         op->copy.command = *gap;
         op->copy.has_command = true;
+    } else {
+        op->copy.holes_ms = unexpected_holes_ms(p);
     }
     op->copy.empty_end = end;
     op->copy.source_is_stable = stable;
@@ -304,6 +328,7 @@ static bool append(struct copy_partition *p, const struct batches *b, struct buf
     op->copy.outcomes = p->outcomes;
     p->outcomes = NULL;
     op->copy.refuses_holes = may_miss_tombstones(p);
+    op->copy.holes_ms = unexpected_holes_ms(p);
     op->copy.has_command = take_notes(p, end, &op->copy.command);
     op->charged = p->fetcher;
     op->cost_bytes = sizeof *op + b->size + (uint64_t)b->count * BATCH_OVERHEAD_BYTES;

@@ -41,9 +41,11 @@ struct copy_topic {
     int64_t tombstone_ms;        /* delete.retention.ms, the shorter of the next two; -1: it is not compacted */
     int64_t own_tombstone_ms;    /* as discovery has copied it */
     int64_t source_tombstone_ms; /* as the copier has read it */
+    int64_t delete_retention_ms; /* as discovery has copied it, also if the topic is not compacted */
     int64_t complete_ms;         /* see struct topic_mirroring */
     bool follows_log_start;
-    bool promoting; /* a new log start does not wait, because the copy may end at any time */
+    bool deduplicates; /* by once.by */
+    bool promoting;    /* a new log start does not wait, because the copy may end at any time */
     bool wants_metadata;
     bool seen; /* in this tick */
     uint32_t n_partitions;

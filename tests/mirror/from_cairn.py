@@ -1,14 +1,17 @@
 #!/usr/bin/env python3
-"""A mirror of another Cairn cluster has every record at its offset, while nodes on both sides are killed.
+"""A mirror of another Cairn cluster has every record at its offset, while nodes on both sides are killed. It
+tells if the source was compacted only while the mirror was paused.
 Usage: from_cairn.py BUILD_DIR"""
 
+import json
 import pathlib
 import sys
+import time
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "integration"))
 
 import wire
-from cluster import newest_version, wait_until
+from cluster import check, newest_version, wait_until
 from locksmith import Locksmith
 
 LIMIT_S = 120
@@ -28,6 +31,37 @@ def wait_equal(source, target, *options):
     wait_until(
         line + " is equal", lambda: sorted(target.attempt(line, "plain")[1].splitlines()) == wanted, LIMIT_S, 0.2
     )
+
+
+def keys_of(side):
+    return {json.loads(line)["key"] for line in side.run("consume --json --topic users").splitlines()}
+
+
+def compact_during_a_pause(source, target):
+    configs = ("segment.ms=500", "max.compaction.lag.ms=1000", "delete.retention.ms=1000")
+    source.run("topic create users --partitions 1 -c " + " -c ".join(configs))
+    source.run("produce --topic users --key-delimiter :", stdin="gone:1\nkept:1\n")
+    target.run("mirror create users --from %s --topics users" % source.cluster.nodes[1].kafka_address)
+    target.until("mirror describe users", "following")
+    target.run("mirror pause users")
+    target.until("mirror describe users", "paused")
+    time.sleep(2)  # for the fetch that is under way
+    source.run("topic alter users -c cleanup.policy=compact --yes")
+    source.run("produce --topic users --json", stdin='{"key": "gone", "value": null}\n')
+
+    def is_compacted():
+        source.run("produce --topic users --key-delimiter :", stdin="kept:2\n")
+        return keys_of(source) == {"kept"}
+
+    wait_until("the source has removed the tombstone", is_compacted, LIMIT_S, 0.5)
+    source.run("topic alter users -c cleanup.policy=delete --yes")
+    target.run("mirror resume users")
+    warning = "may still have keys that were deleted at the source"
+    target.run("mirror promote users", says=warning)
+    check(keys_of(target) == {"gone", "kept"}, "the copy has not missed the tombstone")
+    target.until("mirror describe users", warning)
+    target.until("cluster check", warning)
+    check(warning not in target.run("mirror describe old"), "a topic that was never compacted has the warning")
 
 
 def main(build_dir):
@@ -56,6 +90,7 @@ def main(build_dir):
         source.run("topic delete-records orders --before-offset 30 --yes")
         wait_equal(source, target, "--uncommitted")
         wait_equal(source, target)
+        compact_during_a_pause(source, target)
 
 
 if __name__ == "__main__":

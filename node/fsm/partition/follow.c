@@ -107,6 +107,8 @@ struct entry *follow_entry(const struct follow_command *command)
     follow.stop_cause = command->stop_cause;
     follow.gap_ms = command->gap_ms;
     follow.gap_end = command->gap_end;
+    follow.holes_end = command->holes.end;
+    follow.holes_ms = command->holes.at_ms;
     follow.frozen = command->frozen;
     return entry_of(&follow);
 }
@@ -229,6 +231,9 @@ int follow_apply(struct partition_fsm *p, const Cairn__Command__PartitionFollow 
         int64_t added = c->gap_end - MAX(p->high_watermark, f->gap.end);
         f->gap = (struct follow_gap){p->high_watermark, c->gap_end, c->gap_ms, f->gap.total + added};
     }
+    if (c->holes_end > f->holes.end) {
+        f->holes = (struct follow_holes){c->holes_end, c->holes_ms};
+    }
     if (c->first_offset > p->high_watermark) {
         rv = start_afresh(p, c->first_offset);
     }
@@ -320,6 +325,9 @@ uint32_t follow_digest(const struct partition_fsm *p, uint32_t crc)
     if (f->gap.at_ms != 0) {
         crc = crc32c(crc, &f->gap, sizeof f->gap);
     }
+    if (f->holes.end != 0) {
+        crc = crc32c(crc, &f->holes, sizeof f->holes);
+    }
     if (f->reversal != 0) {
         crc = crc32c(crc32c(crc, &f->reversal, sizeof f->reversal), &f->queue_serial, sizeof f->queue_serial);
     }
@@ -347,6 +355,8 @@ Cairn__Command__FollowState follow_message(const struct partition_fsm *p)
     m.gap_end = f->gap.end;
     m.gap_ms = f->gap.at_ms;
     m.gap_total = f->gap.total;
+    m.holes_end = f->holes.end;
+    m.holes_ms = f->holes.at_ms;
     m.reversal = f->reversal;
     m.queue_serial = f->queue_serial;
     m.aborted = p->promotion_aborted;
@@ -370,6 +380,7 @@ int follow_restore(struct partition_fsm *p, const Cairn__Command__FollowState *m
                                       .copied_end = m->copied_end,
                                       .opened_at = m->opened_at,
                                       .gap = {m->gap_begin, m->gap_end, m->gap_ms, m->gap_total},
+                                      .holes = {m->holes_end, m->holes_ms},
                                       .reversal = m->reversal,
                                       .queue_serial = m->queue_serial};
     if (!resize_aborted(p, m->n_aborted)) {

@@ -40,6 +40,13 @@ struct follow_gap {
     int64_t total; /* offsets in all gaps so far */
 };
 
+/* The last offsets that the source lacked between its records, although the topic was not compacted. It may have been
+ * meanwhile, and they may have had the tombstones for earlier records. */
+struct follow_holes {
+    int64_t end; /* 0: there were none */
+    int64_t at_ms;
+};
+
 struct follow_state {
     enum follow_mode mode;
     bool frozen;              /* retention, compaction and the moves of its queues are off */
@@ -51,6 +58,7 @@ struct follow_state {
     int64_t copied_end;       /* from FOLLOW_ENDING on: one past the last copied offset */
     int64_t opened_at;        /* with FOLLOW_OPENED: the first offset of this cluster's writers */
     struct follow_gap gap;
+    struct follow_holes holes;
     uint64_t reversal;     /* that last made it follow (see struct topic_mirroring); 0: none has */
     uint64_t queue_serial; /* at that time. The source's offsets replace the queues with epochs up to this one */
 };
@@ -67,6 +75,7 @@ struct follow_command {
     uint32_t stop_cause;      /* likewise */
     int64_t gap_ms;           /* records a gap from the partition's end ... */
     int64_t gap_end;          /* ... up to here; 0: none */
+    struct follow_holes holes;
     bool frozen;
 };
 

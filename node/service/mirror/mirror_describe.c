@@ -120,6 +120,24 @@ static void add_reversing(struct description *d, Topic *topic, const struct meta
     }
 }
 
+/* It stays after a promotion, for as long as the partition has records from before the holes. */
+static void add_holes(struct description *d, const struct metadata_partition *p, const struct partition_size *size)
+{
+    const struct follow_holes *holes = &size->follow.holes;
+    bool warns = service_wall_ms(d->service) - holes->at_ms < MIRROR_GAP_WARNING_MS;
+
+    if (size->log_start < holes->end) {
+        Cairn__Native__MirrorNote *note =
+            mirror_add_note(d->out, warns ? MIRROR_WARNING : MIRROR_NOTE, "records_removed", p->topic->name,
+                            "the source removed records by compaction or erasure before they were copied. If it was "
+                            "compaction, this copy may still have keys that were deleted at the source");
+        if (note != NULL) {
+            note->partition = (int32_t)p->partition;
+        }
+        d->failed |= note == NULL;
+    }
+}
+
 static void add_topic(struct description *d, const struct metadata_topic *t)
 {
     Topic *topic = add(d, d->out, "topics");
@@ -139,11 +157,15 @@ static void add_topic(struct description *d, const struct metadata_topic *t)
     }
     topic->totals->partition_count = t->n_partitions;
     topic->promoted_ms = t->mirroring.state == MIRROR_PROMOTED ? t->mirroring.since_ms : 0;
-    for (uint32_t i = 0; !topic_follows(&t->mirroring) && i < t->n_partitions; i++) {
+    for (uint32_t i = 0; i < t->n_partitions; i++) {
         const struct partition_size *size = d->led(d->data, t->partitions[i].group);
-        if (size != NULL && t->mirroring.state == MIRROR_REVERSING) {
+        if (size == NULL) {
+            continue;
+        }
+        add_holes(d, &t->partitions[i], size);
+        if (t->mirroring.state == MIRROR_REVERSING) {
             add_reversing(d, topic, &t->partitions[i], size);
-        } else if (size != NULL) {
+        } else if (!topic_follows(&t->mirroring)) {
             add_promoted(d, topic, i, size);
         }
     }

@@ -8,7 +8,6 @@
 #include "node/service/mirror/offsets_wait.h"
 #include "node/service/service_internal.h"
 
-#define GAP_WARNING_MS 3600000
 #define PARTITION_NOTES_MAX 50 /* of each kind */
 
 struct partition_notes {
@@ -30,7 +29,8 @@ static void note_partition(void *data, const struct mirror_partition_status *sta
         return;
     }
     /* Kafka Streams deletes the records of a repartition topic as soon as its only consumer has read them. */
-    bool warns = service_wall_ms(n->service) - gap->at_ms < GAP_WARNING_MS && !mirror_is_repartition_topic(t->name);
+    bool warns =
+        service_wall_ms(n->service) - gap->at_ms < MIRROR_GAP_WARNING_MS && !mirror_is_repartition_topic(t->name);
     if (gap->at_ms != 0 && n->gaps[warns] < PARTITION_NOTES_MAX) {
         n->gaps[warns]++;
         snprintf(text, sizeof text,

@@ -10,6 +10,7 @@
 #define MIRROR_PROMOTION_WAITS "promotion_waits"
 #define MIRROR_OFFSETS_WAIT "offsets_wait"
 #define MIRROR_OFFSETS_AHEAD "offsets_ahead_of_records"
+#define MIRROR_GAP_WARNING_MS 3600000 /* afterwards, offsets that could not be copied are only a note */
 
 /* How long ago the source's group offsets were read that are now all stored here. -1: not known. */
 int64_t service_mirror_offsets_age_ms(const struct service *s, const struct metadata_mirror *mirror);

@@ -179,6 +179,14 @@ static int record_epoch(struct partition *p, struct partition_copy *copy, int32_
     return propose(p, copy, follow_entry(&(struct follow_command){.source_epoch = epoch}));
 }
 
+/* It comes before the offsets that it is about, so that no leader has them without it. */
+static int record_holes(struct partition *p, struct partition_copy *copy, int64_t end)
+{
+    struct follow_command command = {.source_epoch = copy->command.source_epoch, .holes = {end, copy->holes_ms}};
+
+    return copy->holes_ms == 0 || MUTANT(COPY_HOLES_NOT_RECORDED) ? 0 : propose(p, copy, follow_entry(&command));
+}
+
 /* ---- checking ---------------------------------------------------------------------------------------------------- */
 
 static int refuse(struct partition_copy *copy, int error, const struct record_batch_header *h, const char *why)
@@ -329,6 +337,7 @@ static int copy_batch(struct partition *p, struct partition_copy *copy, uint8_t 
                       const struct record_batch_header *h)
 {
     int64_t end = partition_fsm_offset_next(p->fsm);
+    bool has_holes = h->base_offset > end || h->count <= h->last_offset_delta;
     int rv = check_batch(p, copy, data, h);
     bool replaced;
 
@@ -339,7 +348,7 @@ static int copy_batch(struct partition *p, struct partition_copy *copy, uint8_t 
     if (h->base_offset < end && !replaced && !MUTANT(COPY_OVERLAP_IGNORED)) {
         return refuse(copy, ERR_EXISTS, h, "overlaps the records that were copied before it");
     }
-    if (copy->refuses_holes && (h->base_offset > end || h->count <= h->last_offset_delta)) {
+    if (copy->refuses_holes && has_holes) {
         return refuse(copy, ERR_TORN, h, "shows that the source has compacted records that were not copied");
     }
     if (record_batch_is_control(h) && h->count == 0 && has_transaction(p, h->producer_id)) {
@@ -349,6 +358,9 @@ static int copy_batch(struct partition *p, struct partition_copy *copy, uint8_t 
         return copy_placeholder(p, copy, h);
     }
     rv = record_epoch(p, copy, h->leader_epoch);
+    if (rv == 0 && has_holes) {
+        rv = record_holes(p, copy, record_batch_offset_next(h));
+    }
     if (rv == 0 && (replaced || !MUTANT(COPY_GAP_UNFILLED))) {
         rv = fill_to(p, copy, replaced ? record_batch_offset_next(h) : h->base_offset);
     }
@@ -376,6 +388,7 @@ static int copy_empty_end(struct partition *p, struct partition_copy *copy)
     }
     /* The epoch of the last copied batch may end before these offsets, which would look like a truncation. */
     int rv = record_epoch(p, copy, -1);
+    rv = rv != 0 ? rv : record_holes(p, copy, copy->empty_end);
     return rv != 0 ? rv : fill_to(p, copy, copy->empty_end);
 }
 

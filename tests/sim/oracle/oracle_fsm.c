@@ -40,7 +40,8 @@ static bool same_partition(const struct partition_fsm *a, const struct partition
 {
     const struct once_pending *other = b->once == NULL ? NULL : b->once->pending;
     bool same = memcmp(producers_age(a->applied), producers_age(b->applied), sizeof(struct age)) == 0 &&
-                memcmp(&a->follow.gap, &b->follow.gap, sizeof a->follow.gap) == 0;
+                memcmp(&a->follow.gap, &b->follow.gap, sizeof a->follow.gap) == 0 &&
+                memcmp(&a->follow.holes, &b->follow.holes, sizeof a->follow.holes) == 0;
 
     for (size_t i = 0; same && i < a->tier.n; i++) {
         const struct tier_segment *segment = &b->tier.segments[i];

@@ -418,6 +418,74 @@ static void it_goes_on_if_no_tombstone_can_be_missing(void **state)
     mirror_await_copied(&w, p);
 }
 
+/* Its cleanup.policy is "delete" whenever the mirror looks. */
+static void compact_while_paused(bool ends_with_tombstone)
+{
+    mirror_world_pause(&w, true);
+    WRITE(p, .key = 3, .tombstones = true);
+    if (!ends_with_tombstone) {
+        WRITE(p, .key = 50);
+    }
+    door_run(&w.door, 6000);
+    source_compact(p, true);
+    mirror_world_replace_leader(&w, p);
+    mirror_world_pause(&w, false);
+    mirror_await_copied(&w, p);
+}
+
+static void a_compaction_that_began_and_ended_while_it_was_behind_is_stored(void **state)
+{
+    WRITE(p, .records = 10);
+    start();
+    compact_while_paused(false);
+    mirror_world_replace_leader(&w, p);
+    mirror_await_copied(&w, p);
+    assert_int_equal(follow_state_of(copy())->holes.end, 11);
+    assert_int_equal(mirror_world_status(&w, p)->state, MIRROR_COPY_FOLLOWING);
+}
+
+static void such_a_compaction_is_stored_if_it_has_removed_the_last_batch(void **state)
+{
+    WRITE(p, .records = 10);
+    start();
+    compact_while_paused(true);
+    assert_int_equal(follow_state_of(copy())->holes.end, p->end);
+}
+
+static void the_holes_of_a_deduplicated_topic_are_not_stored(void **state)
+{
+    source_set_config(topic, "once.by", "key");
+    WRITE(p, .records = 10);
+    start();
+    mirror_world_pause(&w, true);
+    source_skip(p, 2);
+    WRITE(p, .key = 50);
+    door_run(&w.door, 6000);
+    mirror_world_pause(&w, false);
+    mirror_await_copied(&w, p);
+    assert_int_equal(follow_state_of(copy())->holes.end, 0);
+}
+
+static void the_old_holes_of_a_slow_first_copy_are_not_stored(void **state)
+{
+    w.source.partition_max_bytes = 1;
+    for (unsigned i = 0; i < 300; i++) {
+        WRITE(p, .records = 1);
+        source_skip(p, 2);
+    }
+    WRITE(p, .records = 1);
+    mirror_world_save(&w);
+    while (mirror_world_status(&w, p) == NULL || mirror_world_status(&w, p)->end <= 0) {
+        door_run(&w.door, 1);
+    }
+    source_elect(p, -1);
+    door_run(&w.door, 10000);
+    assert_true(mirror_world_status(&w, p)->end < p->end);
+    source_elect(p, 1);
+    mirror_await_copied(&w, p);
+    assert_int_equal(follow_state_of(copy())->holes.end, 0);
+}
+
 static void an_emptied_marker_of_an_open_transaction_stops_it(void **state)
 {
     WRITE(p, .transactional = true, .producer = 1);
@@ -983,6 +1051,10 @@ int main(int argc, char **argv)
         ON(three_nodes, it_stops_if_the_topic_became_compacted_while_it_was_behind),
         ON(three_nodes, it_stops_if_tombstones_got_a_shorter_retention_while_it_was_behind),
         ON(three_nodes, it_goes_on_if_no_tombstone_can_be_missing),
+        ON(three_nodes, a_compaction_that_began_and_ended_while_it_was_behind_is_stored),
+        ON(three_nodes, such_a_compaction_is_stored_if_it_has_removed_the_last_batch),
+        ON(one_node, the_holes_of_a_deduplicated_topic_are_not_stored),
+        ON(one_node, the_old_holes_of_a_slow_first_copy_are_not_stored),
         ON(one_node, an_emptied_marker_of_an_open_transaction_stops_it),
         ON(one_node, a_batch_that_overlaps_the_end_stops_it),
         ON(one_node, a_corrupt_batch_stops_it_until_it_is_resumed),
