@@ -631,6 +631,31 @@ static void stop(struct fleet *c)
     await(f, all_have_started, "a node does not start after a power cut");
 }
 
+static bool is_voter(const struct partition *p)
+{
+    struct group_info info;
+
+    group_info(p->replica.group, &info);
+    const struct core_member *self = core_config_find(group_config(p->replica.group), info.replica);
+
+    return !info.failed && self != NULL && self->role == CORE_VOTER;
+}
+
+/* The replacement of a corrupt replica may have caught up, but does not vote yet. */
+static bool have_three_voters(const struct full *f)
+{
+    for (unsigned number = 0; number < f->partitions; number++) {
+        unsigned voters = 0;
+        for (unsigned i = 0; i < f->fleet->n; i++) {
+            voters += partition_on(f, i, number) != NULL && is_voter(partition_on(f, i, number));
+        }
+        if (voters < 3) {
+            return false;
+        }
+    }
+    return true;
+}
+
 static void verify(struct fleet *c)
 {
     struct full *f = c->full;
@@ -640,6 +665,7 @@ static void verify(struct fleet *c)
         write_steadily(f);
     }
     f->cuts = 0;
+    await(f, have_three_voters, "a partition does not get its third voter back");
     sim_node_kill(c->nodes[(f->small + 1) % c->n].machine, SIM_END_POWER);
     c->workload.healed_ns = sim_world_now(c->world);
     f->lane_bytes = INT64_MAX;
