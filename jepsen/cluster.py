@@ -10,6 +10,7 @@ import subprocess
 import threading
 import time
 from collections import Counter
+from pathlib import Path
 
 from disk import Disk
 from network import CUT, Network, address
@@ -186,6 +187,7 @@ class Cluster:
 
     def __init__(self, folder, build, recorder, nodes=3, no_sync=False, mutant=None, io_threads=None, clusters=1, beside=None):
         self.folder, self.recorder, self.no_sync = folder, recorder, no_sync
+        self.flipped = set()  # the names of the nodes on whose disks a bit has flipped
         self.cairnd = os.path.join(build, "node", "cairnd")
         self.cairn = os.path.join(build, "client", "cairn")
         self.preload = os.path.join(build, "jepsen", "jepsen_preload.so")
@@ -278,6 +280,11 @@ class Cluster:
             if not found or late:
                 return found
             time.sleep(1)
+
+    def damaged_without_cause(self):
+        """The nodes that have found a corrupt replica on a sound disk. They rebuild it, so clients may notice nothing."""
+        logs = {node.name: Path(node.log_path) for node in self.nodes if node.name not in self.flipped}
+        return [name for name, log in logs.items() if log.exists() and b" replica_damaged " in log.read_bytes()]
 
     def close(self):
         for node in self.nodes:

@@ -138,6 +138,7 @@ def flip(cluster, nodes, rng):
     node = cluster.nodes[0]
     node.kill()
     node.rotten = True
+    cluster.flipped.add(node.name)
     where = node.disk.flip_bit(rng)
     return "bit flipped on %s: %s" % (node.name, where), node.start
 
