@@ -212,7 +212,7 @@ static bool complete_readiness(Mirror *mirror)
         }
         Note *copy = message_add(mirror->readiness, "notes");
         if (copy == NULL || !set_text(&copy->code, gap->code) || !set_text(&copy->topic, gap->topic) ||
-            !set_text(&copy->text, gap->text)) {
+            !set_text(&copy->text, gap->text) || !set_text(&copy->remedy, gap->remedy)) {
             return false;
         }
         copy->severity = gap->severity;

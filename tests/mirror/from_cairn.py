@@ -33,8 +33,8 @@ def wait_equal(source, target, *options):
     )
 
 
-def keys_of(side):
-    return {json.loads(line)["key"] for line in side.run("consume --json --topic users").splitlines()}
+def keys_of(side, profile=None):
+    return {json.loads(line)["key"] for line in side.run("consume --json --topic users", profile).splitlines()}
 
 
 def compact_during_a_pause(source, target):
@@ -56,11 +56,14 @@ def compact_during_a_pause(source, target):
     wait_until("the source has removed the tombstone", is_compacted, LIMIT_S, 0.5)
     source.run("topic alter users -c cleanup.policy=delete --yes")
     target.run("mirror resume users")
-    warning = "may still have keys that were deleted at the source"
-    target.run("mirror promote users", says=warning)
-    check(keys_of(target) == {"gone", "kept"}, "the copy has not missed the tombstone")
-    target.until("mirror describe users", warning)
+    warning = "may still have keys that were deleted there"
     target.until("cluster check", warning)
+    check(keys_of(target, "plain") == {"gone", "kept"}, "the copy has not missed the tombstone")
+    target.run("mirror check users", says="To fix it, repeat the erasure here")
+    target.run("erase key users gone --yes")  # which explains the holes
+    wait_until("it is only a note", lambda: warning not in target.attempt("cluster check")[1], LIMIT_S)
+    target.run("mirror promote users", says=warning)
+    target.until("mirror describe users", warning)
     check(warning not in target.run("mirror describe old"), "a topic that was never compacted has the warning")
 
 

@@ -220,7 +220,7 @@ static void warn_of_clients(const struct switchover *s)
     char line[4 * ERRMSG_SIZE];
 
     for (size_t i = 0; report != NULL && i < report->n_notes; i++) {
-        if (readiness_affects_clients(report->notes[i]) || strcmp(report->notes[i]->code, "records_removed") == 0) {
+        if (readiness_affects_clients(report->notes[i])) {
             (void)snprintf(line, sizeof line, "warning: the standby reports: %s", report->notes[i]->text);
             switchover_tell(s, line);
         }

@@ -55,7 +55,7 @@ bool readiness_affects_clients(const Cairn__Native__MirrorNote *note)
             return true;
         }
     }
-    return false;
+    return strcmp(note->code, "records_removed") == 0 && note->remedy[0] != '\0'; /* none: an erasure explains it */
 }
 
 static const char *summary_of(const MirrorReadiness *report)

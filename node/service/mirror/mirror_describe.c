@@ -12,6 +12,7 @@
 #include "node/service/mirror/mirror_sync.h"
 #include "node/service/service_internal.h"
 #include "node/shard/partition/partition_lag.h"
+#include "proto/native/erased_keys.h"
 #include "proto/native/merge.h"
 
 typedef Cairn__Native__MirrorTopic Topic;
@@ -120,21 +121,29 @@ static void add_reversing(struct description *d, Topic *topic, const struct meta
     }
 }
 
-/* It stays after a promotion, for as long as the partition has records from before the holes. */
+/* The note stays for as long as the partition has records from before the holes. It asks for a new copy only while
+ * one can be made, and if no erasure can explain them. */
 static void add_holes(struct description *d, const struct metadata_partition *p, const struct partition_size *size)
 {
-    const struct follow_holes *holes = &size->follow.holes;
-    bool warns = service_wall_ms(d->service) - holes->at_ms < MIRROR_GAP_WARNING_MS;
+    const struct metadata_topic *t = p->topic;
+    bool needs_copy = topic_follows(&t->mirroring) && erased_keys_count(t->erased_keys) == 0;
+    bool warns = needs_copy && service_wall_ms(d->service) - size->follow.holes.at_ms < MIRROR_GAP_WARNING_MS;
 
-    if (size->log_start < holes->end) {
-        Cairn__Native__MirrorNote *note =
-            mirror_add_note(d->out, warns ? MIRROR_WARNING : MIRROR_NOTE, "records_removed", p->topic->name,
-                            "the source removed records by compaction or erasure before they were copied. If it was "
-                            "compaction, this copy may still have keys that were deleted at the source");
-        if (note != NULL) {
-            note->partition = (int32_t)p->partition;
-        }
-        d->failed |= note == NULL;
+    if (size->log_start >= size->follow.holes.end) {
+        return;
+    }
+    Cairn__Native__MirrorNote *note =
+        mirror_add_note(d->out, warns ? MIRROR_WARNING : MIRROR_NOTE, "records_removed", t->name,
+                        "the source removed records of %s before they were copied. If that was no erasure, the topic "
+                        "was compacted for a while, and this copy may still have keys that were deleted there",
+                        t->name);
+    if (note == NULL) {
+        d->failed = true;
+        return;
+    }
+    note->partition = (int32_t)p->partition;
+    if (needs_copy) {
+        note->remedy = copy(d, "repeat the erasure here, if there was one. Otherwise " MIRROR_COPY_AGAIN);
     }
 }
 

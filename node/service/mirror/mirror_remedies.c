@@ -10,8 +10,6 @@
 
 /* ---- stopped partitions ---- */
 
-#define ONLY_COPY ", because this cluster may have the only copy"
-#define COPY_AGAIN MIRROR_SAVE_RECORDS ONLY_COPY ", and then delete the topic here, so that it is copied again"
 #define TRY_AGAIN "then run \"cairn mirror pause\" and \"cairn mirror resume\""
 
 static const struct stop_remedy {
@@ -21,7 +19,7 @@ static const struct stop_remedy {
     {MIRROR_CAUSE_CLUSTER_CHANGED,
      "make the address lead to the original source again, or give its new address with \"cairn mirror alter --from\". "
      "Do not delete the topic: it would not be copied again, and this cluster may have the only copy"},
-    {MIRROR_CAUSE_TOMBSTONES_MISSED, "raise delete.retention.ms at the source, " COPY_AGAIN},
+    {MIRROR_CAUSE_TOMBSTONES_MISSED, "raise delete.retention.ms at the source, " MIRROR_COPY_AGAIN},
     {MIRROR_CAUSE_BATCH_TOO_BIG,
      "save the source's records up to and including that batch, and delete them at the source; " TRY_AGAIN
      ". A new copy would stop at the same batch"},
@@ -33,7 +31,7 @@ static const struct stop_remedy {
 
 void mirror_stop_remedy(const char *mirror, const char *cause, char *out, size_t size)
 {
-    const char *text = COPY_AGAIN;
+    const char *text = MIRROR_COPY_AGAIN;
 
     for (size_t i = 0; i < sizeof stop_remedies / sizeof stop_remedies[0]; i++) {
         if (strcmp(mirror_cause_name(stop_remedies[i].cause), cause) == 0) {

@@ -7,6 +7,9 @@
 
 /* Deleting a mirrored topic purges it. So every remedy that deletes a topic begins with this. */
 #define MIRROR_SAVE_RECORDS "save the topic's records with \"cairn consume TOPIC --json\""
+#define MIRROR_ONLY_COPY ", because this cluster may have the only copy"
+#define MIRROR_COPY_AGAIN                                                                                              \
+    MIRROR_SAVE_RECORDS MIRROR_ONLY_COPY ", and then delete the topic here, so that it is copied again"
 
 #define MIRROR_NOT_REVERSED "it takes no records until \"cairn mirror reverse\" has finished"
 #define MIRROR_REVERSAL_REMEDY                                                                                         \
