@@ -8,6 +8,7 @@ import queue
 import struct
 import sys
 import threading
+import time
 
 from confluent_kafka import OFFSET_BEGINNING, Consumer, KafkaException, Producer, ShareConsumer, TopicPartition
 
@@ -62,6 +63,9 @@ class Client(threading.Thread):
                     self.say("got", record.topic(), record.partition(), record.offset(), record.value().decode())
         if self.role == "share":
             consumer.commit_sync()
+        else:
+            time.sleep(POLL_S)  # an application's own shutdown, during which librdkafka fetches more records
+            consumer.unsubscribe()  # close() alone would commit the offset of a transaction marker behind them
         consumer.close()
 
     def produce(self) -> None:
