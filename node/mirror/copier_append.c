@@ -96,26 +96,18 @@ static int64_t wall_ms_of(const struct mirror_copier *c, uint64_t monotonic_ms)
     return cluster_wall_ms(c->cluster) - (int64_t)(env_now_ms(c->env) - monotonic_ms);
 }
 
-/* An incremental response leaves out the partitions whose end has not moved. */
-void copier_update_progress(struct copy_partition *p)
+/* When the partition last had everything, or got its first records. */
+static int64_t complete_at_ms(const struct copy_partition *p)
 {
-    if (p->answered && p->fetcher->heard_ms > p->answered_ms) {
-        p->answered_ms = p->fetcher->heard_ms;
-        progress_source_end(&p->progress, p->source_end, p->answered_ms);
-    }
-    progress_own_end(&p->progress, p->end);
+    int64_t ms = MAX(MAX(p->follow.caught_up_ms, p->follow.first_records_ms), p->topic->complete_ms);
+
+    return p->progress.caught_up ? MAX(ms, wall_ms_of(p->topic->copier, p->progress.caught_up_ms)) : ms;
 }
 
-/* Whether the partition has records, and more than @ms have passed since it had everything or got the first ones. */
+/* A partition without records has nothing that a tombstone could delete. */
 static bool is_behind_for(const struct copy_partition *p, int64_t ms)
 {
-    const struct mirror_copier *c = p->topic->copier;
-    int64_t safe_ms = MAX(MAX(p->follow.caught_up_ms, p->follow.first_records_ms), p->topic->complete_ms);
-
-    if (p->progress.caught_up) {
-        safe_ms = MAX(safe_ms, wall_ms_of(c, p->progress.caught_up_ms));
-    }
-    return p->log_start < p->next && cluster_wall_ms(c->cluster) - safe_ms > ms;
+    return p->log_start < p->next && cluster_wall_ms(p->topic->copier->cluster) - complete_at_ms(p) > ms;
 }
 
 /* A tombstone stays for delete.retention.ms. */
@@ -125,20 +117,49 @@ static bool may_miss_tombstones(const struct copy_partition *p)
            !MUTANT(MIRROR_IGNORES_TOMBSTONES);
 }
 
-/* The topic is not compacted, but may have been while the partition was behind. An erasure leaves the same holes, so
- * they are only reported. A first copy meets old holes, and deduplication leaves new ones: these count only as they
- * would in a compacted topic. Returns the time to store with them, or 0. */
-static int64_t unexpected_holes_ms(const struct copy_partition *p)
+/* The configs that count are those of the whole time behind. The copier does not see them during an interruption, and
+ * a value that it has seen may be raised before it gets to the holes. */
+static void update_unverified_end(struct copy_partition *p)
+{
+    bool is_interrupted = env_now_ms(p->topic->copier->env) - p->answered_ms > CONFIG_UNSEEN_MS;
+
+    if ((is_interrupted && is_behind_for(p, CONFIG_UNSEEN_MS)) || may_miss_tombstones(p)) {
+        p->unverified_end = p->next;
+    } else if (p->answered && p->end >= p->source_end) {
+        p->unverified_end = 0;
+    }
+}
+
+/* An incremental response leaves out the partitions whose end has not moved. */
+void copier_update_progress(struct copy_partition *p)
+{
+    update_unverified_end(p);
+    if (p->answered && p->fetcher->heard_ms > p->answered_ms) {
+        p->answered_ms = p->fetcher->heard_ms;
+        progress_source_end(&p->progress, p->source_end, p->answered_ms);
+    }
+    progress_own_end(&p->progress, p->end);
+}
+
+/* What to store with the holes of the next batches: a time, MIRROR_HOLES_NORMAL, or 0 for nothing. Holes in a topic
+ * that should have none suggest that it was compacted for a while. Others prove nothing, so they are stored only once
+ * after each time in which the source may have removed tombstones. They leave an earlier warning in place. */
+static int64_t holes_ms(const struct copy_partition *p)
 {
     const struct copy_topic *t = p->topic;
+    const struct follow_holes *stored = &p->follow.holes;
     bool was_complete = p->follow.caught_up_ms != 0 || p->progress.caught_up || t->complete_ms != 0;
-    int64_t allowed_ms = MIN(t->delete_retention_ms, was_complete && !t->deduplicates ? CONFIG_UNSEEN_MS : INT64_MAX);
+    int64_t normal_ms = stored->end > p->log_start ? stored->at_ms : MIRROR_HOLES_NORMAL;
 
-    if (t->tombstone_ms >= 0 || metadata_fsm_version(cluster_metadata(t->copier->cluster)) < MIRROR_HOLES_VERSION ||
-        !is_behind_for(p, allowed_ms)) {
+    if (metadata_fsm_version(cluster_metadata(t->copier->cluster)) < MIRROR_HOLES_VERSION) {
         return 0;
     }
-    return MAX(cluster_wall_ms(t->copier->cluster), 1);
+    if (t->tombstone_ms < 0 && !t->deduplicates && was_complete && is_behind_for(p, CONFIG_UNSEEN_MS)) {
+        return t->erased_ms >= complete_at_ms(p) ? normal_ms : MAX(cluster_wall_ms(t->copier->cluster), 1);
+    }
+    bool is_due = p->unverified_end > p->log_start && p->unverified_end >= stored->end;
+
+    return is_due && !MUTANT(MIRROR_TRUSTS_NORMAL_HOLES) ? normal_ms : 0;
 }
 
 /* The next leader takes the time since the last note for lag, so the notes must be well inside delete.retention.ms. */
@@ -262,7 +283,7 @@ static void fill(struct copy_partition *p, int64_t end, const struct follow_comm
         op->copy.command = *gap;
         op->copy.has_command = true;
     } else {
-        op->copy.holes_ms = unexpected_holes_ms(p);
+        op->copy.holes_ms = holes_ms(p);
     }
     op->copy.empty_end = end;
     op->copy.source_is_stable = stable;
@@ -328,7 +349,7 @@ static bool append(struct copy_partition *p, const struct batches *b, struct buf
     op->copy.outcomes = p->outcomes;
     p->outcomes = NULL;
     op->copy.refuses_holes = may_miss_tombstones(p);
-    op->copy.holes_ms = unexpected_holes_ms(p);
+    op->copy.holes_ms = holes_ms(p);
     op->copy.has_command = take_notes(p, end, &op->copy.command);
     op->charged = p->fetcher;
     op->cost_bytes = sizeof *op + b->size + (uint64_t)b->count * BATCH_OVERHEAD_BYTES;
@@ -522,6 +543,7 @@ void copier_op_returned(struct copy_op *op)
         p->end = copy->where.high_watermark;
         p->log_start = copy->where.log_start;
         p->first_copy_done = copy->state.caught_up_ms != 0;
+        p->follow.holes = copy->state.holes;
     }
     if (copy->error != 0) {
         op_failed(p, copy);

@@ -41,7 +41,7 @@ struct copy_topic {
     int64_t tombstone_ms;        /* delete.retention.ms, the shorter of the next two; -1: it is not compacted */
     int64_t own_tombstone_ms;    /* as discovery has copied it */
     int64_t source_tombstone_ms; /* as the copier has read it */
-    int64_t delete_retention_ms; /* as discovery has copied it, also if the topic is not compacted */
+    int64_t erased_ms;           /* when this cluster last accepted an erasure; 0: never */
     int64_t complete_ms;         /* see struct topic_mirroring */
     bool follows_log_start;
     bool deduplicates; /* by once.by */
@@ -86,6 +86,7 @@ struct copy_partition {
     bool asked;                /* the source has got the request for this phase, or the present fetch offset */
     bool answered;             /* a Fetch response has named it since it joined the fetcher */
     uint64_t answered_ms;      /* then: when @source_end was last known to be right */
+    int64_t unverified_end;    /* tombstones for the records before it may have been removed unnoticed; 0: no */
     struct list changed_link;  /* in fetcher.changed */
     enum copy_position listed; /* what PHASE_FIND_START asks for */
 

@@ -4,6 +4,7 @@
 #include <sys/param.h>
 
 #include "node/mirror/copier_internal.h"
+#include "proto/native/erased_keys.h"
 
 #define MEMORY_PART 6 /* of the node's memory for buffers, for all mirrors together */
 #define MEMORY_MAX_BYTES (512u << 20)
@@ -220,8 +221,8 @@ static uint32_t follow_topic(struct mirror_copier *c, const struct metadata_topi
     t->follows_log_start = metadata_retention_follows_source(from);
     t->promoting = from->mirroring.state == MIRROR_PROMOTING;
     t->deduplicates = from->rules.once.window_ms != 0;
-    t->delete_retention_ms = from->rules.compaction.tombstone_ms;
-    t->own_tombstone_ms = from->rules.compacts ? t->delete_retention_ms : -1;
+    t->erased_ms = erased_keys_newest_ms(from->erased_keys);
+    t->own_tombstone_ms = from->rules.compacts ? from->rules.compaction.tombstone_ms : -1;
     copier_choose_tombstone_ms(t);
     for (uint32_t i = 0; i < from->n_partitions; i++) {
         bool own = leads(c, &from->partitions[i], &term);

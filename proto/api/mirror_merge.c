@@ -207,7 +207,7 @@ static bool complete_readiness(Mirror *mirror)
     for (size_t i = 0; i < mirror->n_notes; i++) {
         const Note *gap = mirror->notes[i];
         if (strcmp(gap->code, "records_skipped") != 0 && strcmp(gap->code, "gap") != 0 &&
-            strcmp(gap->code, "records_removed") != 0) {
+            strcmp(gap->code, "records_removed") != 0 && strcmp(gap->code, "records_compacted") != 0) {
             continue;
         }
         Note *copy = message_add(mirror->readiness, "notes");

@@ -35,6 +35,13 @@ size_t erased_keys_count(const ErasedKeys *keys)
                         : 0;
 }
 
+int64_t erased_keys_newest_ms(const ErasedKeys *keys)
+{
+    size_t n = erased_keys_count(keys);
+
+    return n > 0 ? keys->accepted_ms[n - 1] : 0;
+}
+
 #define REQUESTS_NAMED_MAX 5
 
 bool erased_keys_unapplied(const char *topic, const ErasedKeys *keys, char text[ERASED_KEYS_TEXT_SIZE])

@@ -22,6 +22,8 @@ uint32_t erased_keys_checksum(const void *key, size_t size);
  * of the keys does not matter. */
 void erased_keys_sample(Cairn__Native__KeyChecksums *sample, const void *key, size_t size);
 size_t erased_keys_count(const ErasedKeys *keys); /* NULL has none */
+/* When the last key was accepted; 0: there is none. */
+int64_t erased_keys_newest_ms(const ErasedKeys *keys);
 
 /* Whether the restore of @topic has left requests that an operator must repeat. Then @text names them. */
 bool erased_keys_unapplied(const char *topic, const ErasedKeys *keys, char text[ERASED_KEYS_TEXT_SIZE]);

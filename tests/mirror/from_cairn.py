@@ -56,15 +56,20 @@ def compact_during_a_pause(source, target):
     wait_until("the source has removed the tombstone", is_compacted, LIMIT_S, 0.5)
     source.run("topic alter users -c cleanup.policy=delete --yes")
     target.run("mirror resume users")
-    warning = "may still have keys that were deleted there"
+    warning, normal = "If that was no erasure, the topic", "while the mirror was behind"
     target.until("cluster check", warning)
     check(keys_of(target, "plain") == {"gone", "kept"}, "the copy has not missed the tombstone")
     target.run("mirror check users", says="To fix it, repeat the erasure here")
-    target.run("erase key users gone --yes")  # which explains the holes
-    wait_until("it is only a note", lambda: warning not in target.attempt("cluster check")[1], LIMIT_S)
+    old = target.run("mirror describe old")
+    check(warning not in old and normal not in old, "a topic that was never compacted has a note about it")
+    target.run("mirror delete old --delete-topics --yes")
+    standby = f"--source {target.cluster.bootstrap()} --from {target.cluster.kafka_bootstrap()}"
+    source.run(f"mirror switchover users {standby} --strict --yes", status=1, says=warning)
     target.run("mirror promote users", says=warning)
     target.until("mirror describe users", warning)
-    check(warning not in target.run("mirror describe old"), "a topic that was never compacted has the warning")
+    target.run("erase key users gone --yes")  # which explains the holes
+    target.until("mirror describe users", normal)
+    check(warning not in target.run("mirror describe users"), "the erasure has not ended the warning")
 
 
 def main(build_dir):

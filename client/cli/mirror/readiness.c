@@ -46,16 +46,16 @@ bool readiness_has_note(const MirrorReadiness *report, const Cairn__Native__Mirr
 
 bool readiness_affects_clients(const Cairn__Native__MirrorNote *note)
 {
-    static const char *const codes[] = {"users_missing",    "security_differs", "security_hidden",
-                                        "subjects_hidden",  "topics_hidden",    "retries_pending",
-                                        "once_ids_missing", "erasure_missing",  "erasure_pending"};
+    static const char *const codes[] = {"users_missing",   "security_differs", "security_hidden",  "subjects_hidden",
+                                        "topics_hidden",   "retries_pending",  "once_ids_missing", "erasure_missing",
+                                        "erasure_pending", "records_removed"};
 
     for (size_t i = 0; i < sizeof codes / sizeof codes[0]; i++) {
         if (strcmp(note->code, codes[i]) == 0) {
             return true;
         }
     }
-    return strcmp(note->code, "records_removed") == 0 && note->remedy[0] != '\0'; /* none: an erasure explains it */
+    return false;
 }
 
 static const char *summary_of(const MirrorReadiness *report)

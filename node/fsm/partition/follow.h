@@ -40,8 +40,9 @@ struct follow_gap {
     int64_t total; /* offsets in all gaps so far */
 };
 
-/* The last offsets that the source lacked between its records, although the topic was not compacted. It may have been
- * meanwhile, and they may have had the tombstones for earlier records. */
+/* The last offsets that the source lacked between its records, after its configs may have changed unnoticed. They may
+ * have had the tombstones for earlier records. */
+#define MIRROR_HOLES_NORMAL (-1) /* in place of the time: compaction, deduplication or an erasure explains them */
 struct follow_holes {
     int64_t end; /* 0: there were none */
     int64_t at_ms;

@@ -121,29 +121,50 @@ static void add_reversing(struct description *d, Topic *topic, const struct meta
     }
 }
 
-/* The note stays for as long as the partition has records from before the holes. It asks for a new copy only while
- * one can be made, and if no erasure can explain them. */
-static void add_holes(struct description *d, const struct metadata_partition *p, const struct partition_size *size)
+static void add_unexplained_holes(struct description *d, const struct metadata_partition *p, int64_t at_ms)
 {
     const struct metadata_topic *t = p->topic;
-    bool needs_copy = topic_follows(&t->mirroring) && erased_keys_count(t->erased_keys) == 0;
-    bool warns = needs_copy && service_wall_ms(d->service) - size->follow.holes.at_ms < MIRROR_GAP_WARNING_MS;
-
-    if (size->log_start >= size->follow.holes.end) {
-        return;
-    }
+    bool can_copy = topic_follows(&t->mirroring);
+    bool warns = can_copy && service_wall_ms(d->service) - at_ms < MIRROR_GAP_WARNING_MS;
     Cairn__Native__MirrorNote *note =
         mirror_add_note(d->out, warns ? MIRROR_WARNING : MIRROR_NOTE, "records_removed", t->name,
                         "the source removed records of %s before they were copied. If that was no erasure, the topic "
                         "was compacted for a while, and this copy may still have keys that were deleted there",
                         t->name);
+
     if (note == NULL) {
         d->failed = true;
         return;
     }
     note->partition = (int32_t)p->partition;
-    if (needs_copy) {
+    if (can_copy) {
         note->remedy = copy(d, "repeat the erasure here, if there was one. Otherwise " MIRROR_COPY_AGAIN);
+    }
+}
+
+/* A note stays for as long as a partition has records from before the holes. */
+static void add_holes(struct description *d, const struct metadata_topic *t)
+{
+    bool has_normal_holes = false;
+
+    for (uint32_t i = 0; i < t->n_partitions; i++) {
+        const struct partition_size *size = d->led(d->data, t->partitions[i].group);
+        if (size == NULL || size->log_start >= size->follow.holes.end) {
+            continue;
+        }
+        int64_t at_ms = size->follow.holes.at_ms;
+        if (at_ms == MIRROR_HOLES_NORMAL || erased_keys_newest_ms(t->erased_keys) >= at_ms) {
+            has_normal_holes = true;
+        } else {
+            add_unexplained_holes(d, &t->partitions[i], at_ms);
+        }
+    }
+    if (has_normal_holes &&
+        mirror_add_note(d->out, MIRROR_NOTE, "records_compacted", t->name,
+                        "the source compacted, deduplicated or erased records while the mirror was behind. That is "
+                        "normal. But if its delete.retention.ms or cleanup.policy was changed and changed back at that "
+                        "time, the copy may still have keys that were deleted there") == NULL) {
+        d->failed = true;
     }
 }
 
@@ -166,15 +187,12 @@ static void add_topic(struct description *d, const struct metadata_topic *t)
     }
     topic->totals->partition_count = t->n_partitions;
     topic->promoted_ms = t->mirroring.state == MIRROR_PROMOTED ? t->mirroring.since_ms : 0;
-    for (uint32_t i = 0; i < t->n_partitions; i++) {
+    add_holes(d, t);
+    for (uint32_t i = 0; !topic_follows(&t->mirroring) && i < t->n_partitions; i++) {
         const struct partition_size *size = d->led(d->data, t->partitions[i].group);
-        if (size == NULL) {
-            continue;
-        }
-        add_holes(d, &t->partitions[i], size);
-        if (t->mirroring.state == MIRROR_REVERSING) {
+        if (size != NULL && t->mirroring.state == MIRROR_REVERSING) {
             add_reversing(d, topic, &t->partitions[i], size);
-        } else if (!topic_follows(&t->mirroring)) {
+        } else if (size != NULL) {
             add_promoted(d, topic, i, size);
         }
     }

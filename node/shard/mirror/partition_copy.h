@@ -44,7 +44,7 @@ struct partition_copy {
     uint8_t *data;   /* whole batches in format 2 */
     uint32_t size;
     bool refuses_holes;             /* the source may have removed tombstones that the partition has not got */
-    int64_t holes_ms;               /* not 0: holes are unexpected, and the partition stores them with this time */
+    int64_t holes_ms;               /* not 0: the partition stores the holes, with this as their at_ms */
     struct copy_outcomes *outcomes; /* borrowed; may be NULL */
     /* Instead of batches: the source has none up to this offset, so empty ones stand for them. 0: nothing is filled. */
     int64_t empty_end;

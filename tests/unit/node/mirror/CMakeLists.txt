@@ -5,7 +5,7 @@ cairn_room(promotion_calls SOURCES ../fixture/promotion_calls.c ../fixture/sourc
 file(GLOB tests CONFIGURE_DEPENDS test_*.c)
 foreach(source ${tests})
     cmake_path(GET source STEM name)
-    if(name MATCHES "^test_mirror_(erasure|jobs|promotion|reverse|readiness|schedule|sync)$")
+    if(name MATCHES "^test_mirror_(copy|erasure|jobs|promotion|reverse|readiness|schedule|sync)$")
         cairn_test(${name} SOURCES ${source} LIBS promotion_calls TIMEOUT 600)
     else()
         cairn_test(${name} SOURCES ${source} LIBS cairn_test_mirror TIMEOUT 600)

@@ -15,6 +15,7 @@
 #include "proto/kafka/messages/list_offsets.h"
 #include "proto/record/record_batch.h"
 #include "proto/record/record_wire.h"
+#include "tests/unit/node/fixture/access_calls.h"
 #include "tests/unit/node/fixture/mirror_world.h"
 
 #define WRITE(p, ...) source_append(p, &(struct source_write){__VA_ARGS__})
@@ -452,38 +453,118 @@ static void such_a_compaction_is_stored_if_it_has_removed_the_last_batch(void **
     assert_int_equal(follow_state_of(copy())->holes.end, p->end);
 }
 
-static void the_holes_of_a_deduplicated_topic_are_not_stored(void **state)
+static void expect_normal_holes(int64_t end)
+{
+    mirror_await_copied(&w, p);
+    assert_int_equal(follow_state_of(copy())->holes.end, end);
+    assert_int_equal(follow_state_of(copy())->holes.at_ms, end != 0 ? MIRROR_HOLES_NORMAL : 0);
+}
+
+static void a_retention_of_tombstones_that_was_lower_only_during_an_outage_is_stored(void **state)
+{
+    w.configs_were_changed_back = true;
+    copy_compacted();
+    compact_while_paused(false);
+    expect_normal_holes(11);
+    compact_while_paused(true);
+    expect_normal_holes(p->end);
+}
+
+static void erase_here(void)
+{
+    Cairn__Native__EraseRequest m = CAIRN__NATIVE__ERASE_REQUEST__INIT;
+    char *name = topic->name;
+    uint8_t key[] = "nobody";
+
+    m.action = CAIRN__NATIVE__ERASE_ACTION__ERASE_KEYS;
+    m.topics = &name;
+    m.keys = &(ProtobufCBinaryData){sizeof key, key};
+    m.n_topics = m.n_keys = 1;
+    assert_int_equal(access_call(door_connect_admin(&w.door, 1), CALL_ERASE, &m.base), 0);
+}
+
+static void skip_offsets_while_paused(bool erases)
+{
+    mirror_world_pause(&w, true);
+    source_skip(p, 2);
+    WRITE(p, .key = 50);
+    if (erases) {
+        erase_here();
+    }
+    door_run(&w.door, 6000);
+    mirror_world_pause(&w, false);
+    mirror_await_copied(&w, p);
+}
+
+static void only_an_erasure_from_the_time_behind_explains_holes(void **state)
+{
+    WRITE(p, .records = 10);
+    start();
+    skip_offsets_while_paused(true);
+    expect_normal_holes(13);
+    door_run(&w.door, 6000);
+    skip_offsets_while_paused(false);
+    int64_t at_ms = follow_state_of(copy())->holes.at_ms;
+    assert_true(at_ms > 0);
+    skip_offsets_while_paused(true);
+    assert_int_equal(follow_state_of(copy())->holes.at_ms, at_ms);
+}
+
+static void the_holes_of_a_deduplicated_topic_are_stored_only_after_an_outage(void **state)
 {
     source_set_config(topic, "once.by", "key");
     WRITE(p, .records = 10);
     start();
-    mirror_world_pause(&w, true);
-    source_skip(p, 2);
-    WRITE(p, .key = 50);
+    skip_offsets_while_paused(false);
+    expect_normal_holes(13);
     door_run(&w.door, 6000);
-    mirror_world_pause(&w, false);
-    mirror_await_copied(&w, p);
-    assert_int_equal(follow_state_of(copy())->holes.end, 0);
+    source_skip(p, 2);
+    WRITE(p, .key = 51);
+    expect_normal_holes(13);
 }
 
-static void the_old_holes_of_a_slow_first_copy_are_not_stored(void **state)
+/* It takes about 20 s. */
+static void start_slow_copy_with_holes(void)
 {
     w.source.partition_max_bytes = 1;
+    w.spec.bytes_per_second = 65536;
     for (unsigned i = 0; i < 300; i++) {
-        WRITE(p, .records = 1);
-        source_skip(p, 2);
+        WRITE(p, .records = 1, .value_bytes = 4000);
+        source_skip(p, i >= 280 ? 2 : 0);
     }
     WRITE(p, .records = 1);
     mirror_world_save(&w);
     while (mirror_world_status(&w, p) == NULL || mirror_world_status(&w, p)->end <= 0) {
         door_run(&w.door, 1);
     }
+}
+
+static void the_old_holes_of_a_slow_first_copy_are_not_stored(void **state)
+{
+    source_set_config(topic, "delete.retention.ms", "1000");
+    start_slow_copy_with_holes();
+    door_run(&w.door, 10000);
+    assert_true(mirror_world_status(&w, p)->end < 280);
+    expect_normal_holes(0);
+}
+
+static void the_holes_of_an_interrupted_first_copy_are_stored_as_normal(void **state)
+{
+    start_slow_copy_with_holes();
     source_elect(p, -1);
     door_run(&w.door, 10000);
-    assert_true(mirror_world_status(&w, p)->end < p->end);
     source_elect(p, 1);
-    mirror_await_copied(&w, p);
-    assert_int_equal(follow_state_of(copy())->holes.end, 0);
+    expect_normal_holes(284);
+}
+
+static void a_low_retention_of_tombstones_counts_after_it_was_raised(void **state)
+{
+    source_set_config(topic, "cleanup.policy", "compact");
+    source_set_config(topic, "delete.retention.ms", "1000");
+    start_slow_copy_with_holes();
+    door_run(&w.door, 3000);
+    source_set_config(topic, "delete.retention.ms", "86400000");
+    expect_normal_holes(284);
 }
 
 static void an_emptied_marker_of_an_open_transaction_stops_it(void **state)
@@ -1053,7 +1134,11 @@ int main(int argc, char **argv)
         ON(three_nodes, it_goes_on_if_no_tombstone_can_be_missing),
         ON(three_nodes, a_compaction_that_began_and_ended_while_it_was_behind_is_stored),
         ON(three_nodes, such_a_compaction_is_stored_if_it_has_removed_the_last_batch),
-        ON(one_node, the_holes_of_a_deduplicated_topic_are_not_stored),
+        ON(three_nodes, a_retention_of_tombstones_that_was_lower_only_during_an_outage_is_stored),
+        ON(one_node, only_an_erasure_from_the_time_behind_explains_holes),
+        ON(one_node, the_holes_of_a_deduplicated_topic_are_stored_only_after_an_outage),
+        ON(one_node, the_holes_of_an_interrupted_first_copy_are_stored_as_normal),
+        ON(one_node, a_low_retention_of_tombstones_counts_after_it_was_raised),
         ON(one_node, the_old_holes_of_a_slow_first_copy_are_not_stored),
         ON(one_node, an_emptied_marker_of_an_open_transaction_stops_it),
         ON(one_node, a_batch_that_overlaps_the_end_stops_it),
