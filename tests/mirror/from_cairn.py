@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 """A mirror of another Cairn cluster has every record at its offset, while nodes on both sides are killed. It
-tells if the source was compacted only while the mirror was paused.
+tells if the source removed tombstones while the mirror was paused.
 Usage: from_cairn.py BUILD_DIR"""
 
 import json
@@ -15,6 +15,8 @@ from cluster import check, newest_version, wait_until
 from locksmith import Locksmith
 
 LIMIT_S = 120
+INTERRUPTION_S = 6  # a mirror notices one of more than 5 s
+WARNING, NOTE = "If that was no erasure, the topic", "while the mirror was behind"
 CODECS = ("none", "gzip", "snappy", "lz4", "zstd")
 PARTITIONS = 3
 
@@ -33,43 +35,53 @@ def wait_equal(source, target, *options):
     )
 
 
-def keys_of(side, profile=None):
-    return {json.loads(line)["key"] for line in side.run("consume --json --topic users", profile).splitlines()}
+def keys_of(side, topic, profile=None):
+    return {json.loads(line)["key"] for line in side.run(f"consume --json --topic {topic}", profile).splitlines()}
+
+
+def miss_a_tombstone(source, target, topic, usual):
+    """The source's topic has the config @usual, except while its mirror is paused."""
+    removes = "-c cleanup.policy=compact -c delete.retention.ms=1000"
+    source.run(f"topic create {topic} --partitions 1 -c segment.ms=500 -c max.compaction.lag.ms=1000 {removes}")
+    source.run(f"topic alter {topic} -c {usual} --yes")
+    source.run(f"produce --topic {topic} --key-delimiter :", stdin="gone:1\nkept:1\n")
+    target.run(f"mirror create {topic} --from {source.cluster.nodes[1].kafka_address} --topics {topic}")
+    target.until(f"mirror describe {topic}", "following")
+    target.run(f"mirror pause {topic}")
+    target.until(f"mirror describe {topic}", "paused")
+    time.sleep(INTERRUPTION_S)  # the fetch that was under way ends too
+    source.run(f"topic alter {topic} {removes} --yes")
+    source.run(f"produce --topic {topic} --json", stdin='{"key": "gone", "value": null}\n')
+
+    def is_compacted():
+        source.run(f"produce --topic {topic} --key-delimiter :", stdin="kept:2\n")
+        return keys_of(source, topic) == {"kept"}
+
+    wait_until("the source has removed the tombstone", is_compacted, LIMIT_S, 0.5)
+    source.run(f"topic alter {topic} -c {usual} --yes")
+    target.run(f"mirror resume {topic}")
+
+
+def shorten_retention_during_a_pause(source, target):
+    miss_a_tombstone(source, target, "guests", "delete.retention.ms=86400000")
+    target.until("mirror describe guests", NOTE)
+    check(keys_of(target, "guests", "plain") == {"gone", "kept"}, "the copy has not missed the tombstone")
+    check(NOTE not in target.attempt("cluster check")[1], "holes in a compacted topic are a warning")
+    target.run("mirror promote guests", says=NOTE)
+    target.run("mirror delete guests --yes")
 
 
 def compact_during_a_pause(source, target):
-    configs = ("segment.ms=500", "max.compaction.lag.ms=1000", "delete.retention.ms=1000")
-    source.run("topic create users --partitions 1 -c " + " -c ".join(configs))
-    source.run("produce --topic users --key-delimiter :", stdin="gone:1\nkept:1\n")
-    target.run("mirror create users --from %s --topics users" % source.cluster.nodes[1].kafka_address)
-    target.until("mirror describe users", "following")
-    target.run("mirror pause users")
-    target.until("mirror describe users", "paused")
-    time.sleep(2)  # for the fetch that is under way
-    source.run("topic alter users -c cleanup.policy=compact --yes")
-    source.run("produce --topic users --json", stdin='{"key": "gone", "value": null}\n')
-
-    def is_compacted():
-        source.run("produce --topic users --key-delimiter :", stdin="kept:2\n")
-        return keys_of(source) == {"kept"}
-
-    wait_until("the source has removed the tombstone", is_compacted, LIMIT_S, 0.5)
-    source.run("topic alter users -c cleanup.policy=delete --yes")
-    target.run("mirror resume users")
-    warning, normal = "If that was no erasure, the topic", "while the mirror was behind"
-    target.until("cluster check", warning)
-    check(keys_of(target, "plain") == {"gone", "kept"}, "the copy has not missed the tombstone")
+    miss_a_tombstone(source, target, "users", "cleanup.policy=delete")
+    target.until("cluster check", WARNING)
+    check(keys_of(target, "users", "plain") == {"gone", "kept"}, "the copy has not missed the tombstone")
     target.run("mirror check users", says="To fix it, repeat the erasure here")
-    old = target.run("mirror describe old")
-    check(warning not in old and normal not in old, "a topic that was never compacted has a note about it")
-    target.run("mirror delete old --delete-topics --yes")
     standby = f"--source {target.cluster.bootstrap()} --from {target.cluster.kafka_bootstrap()}"
-    source.run(f"mirror switchover users {standby} --strict --yes", status=1, says=warning)
-    target.run("mirror promote users", says=warning)
-    target.until("mirror describe users", warning)
+    source.run(f"mirror switchover users {standby} --strict --yes", status=1, says=WARNING)
     target.run("erase key users gone --yes")  # which explains the holes
-    target.until("mirror describe users", normal)
-    check(warning not in target.run("mirror describe users"), "the erasure has not ended the warning")
+    target.until("mirror describe users", NOTE)
+    check(WARNING not in target.run("mirror describe users"), "the erasure has not ended the warning")
+    source.run(f"mirror switchover users {standby} --yes", says=NOTE)
 
 
 def main(build_dir):
@@ -98,6 +110,10 @@ def main(build_dir):
         source.run("topic delete-records orders --before-offset 30 --yes")
         wait_equal(source, target, "--uncommitted")
         wait_equal(source, target)
+        old = target.run("mirror describe old")
+        check(WARNING not in old and NOTE not in old, "a topic without holes has a note about them")
+        target.run("mirror delete old --delete-topics --yes")
+        shorten_retention_during_a_pause(source, target)
         compact_during_a_pause(source, target)
 
 

@@ -270,40 +270,14 @@ static void print_losses(const json_t *missing, const json_t *aborted)
     printf("Any records and topics that the source received after the mirror's last contact were not copied.\n");
 }
 
-/* The chosen topics' notes with @code. The caller frees the array. */
-static Cairn__Native__MirrorNote **find_notes(const struct promotion *p, const char *code, size_t *n)
-{
-    const MirrorStatus *m = p->now->mirrors[0];
-    Cairn__Native__MirrorNote **found = (Cairn__Native__MirrorNote **)calloc(m->n_notes + 1, sizeof *found);
-
-    *n = 0;
-    for (size_t i = 0; found != NULL && i < m->n_notes; i++) {
-        if (strcmp(m->notes[i]->code, code) == 0 &&
-            (p->chosen == NULL || json_object_get(p->chosen, m->notes[i]->topic) != NULL)) {
-            found[(*n)++] = m->notes[i];
-        }
-    }
-    return found;
-}
-
 static void print_admission(const struct promotion *p)
 {
     size_t n;
-    Cairn__Native__MirrorNote **denied = find_notes(p, "writes_denied", &n);
+    Cairn__Native__MirrorNote **denied = mirrors_find_notes(p->now->mirrors[0], p->chosen, "writes_denied", &n);
 
     printf(" Producers can write now%s\n", n > 0 ? ", except where an ACL denies it:" : ".");
     mirrors_print_notes(p->cli, stdout, denied, n, CAIRN_SEVERITY_NOTE);
     free((void *)denied);
-}
-
-/* The copy may have met the holes only while the promotion waited. */
-static void warn_of_removed_records(const struct promotion *p)
-{
-    size_t n;
-    Cairn__Native__MirrorNote **removed = find_notes(p, "records_removed", &n);
-
-    mirrors_print_notes(p->cli, stderr, removed, n, CAIRN_SEVERITY_NOTE);
-    free((void *)removed);
 }
 
 static void print_summary(const struct promotion *p, size_t n, bool done)
@@ -529,7 +503,9 @@ static int promote(struct promotion *p)
     }
     if (rv == EXIT_OK) {
         print_result(p);
-        warn_of_removed_records(p);
+        /* The copy may have met the holes only while the promotion waited. */
+        mirrors_warn_of_code(p->cli, p->now->mirrors[0], p->chosen, "records_removed");
+        mirrors_warn_of_code(p->cli, p->now->mirrors[0], p->chosen, "records_compacted");
         mirrors_warn_of_left_out(p->now->mirrors[0], "Their records are only at the source:");
     }
     return rv;

@@ -256,6 +256,9 @@ static int run_steps(struct switchover *s, enum switchover_goal goal)
             list_unmirrored(s, s->r.old, NULL);
             warn_of_clients(s);
         }
+        if (step == STEP_FENCE && last != STEP_FENCE) {
+            mirrors_warn_of_code(s->r.cli, s->r.old, NULL, "records_compacted");
+        }
         if (step == STEP_WAIT || step == last) {
             if (clock_ns() - stepped_ns > SILENT_NS) {
                 explain_wait(s, step);

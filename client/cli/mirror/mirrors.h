@@ -45,6 +45,11 @@ int mirrors_act(struct cli *cli, const char *name, enum mirror_action action);
 /* Notes with the same text become one, with a list of their topics. Those below @severity_min are left out. */
 void mirrors_print_notes(const struct cli *cli, FILE *out, Cairn__Native__MirrorNote *const *notes, size_t n,
                          enum cairn_severity severity_min);
+/* The notes with @code about the keys of @topics, or with NULL about all. The caller frees the array. */
+Cairn__Native__MirrorNote **mirrors_find_notes(const MirrorStatus *m, const json_t *topics, const char *code,
+                                               size_t *n);
+/* Prints them on stderr. */
+void mirrors_warn_of_code(const struct cli *cli, const MirrorStatus *m, const json_t *topics, const char *code);
 /* Whether @note is about a topic of the source that matches the patterns, and that the mirror does not have. */
 bool mirrors_is_left_out(const MirrorStatus *mirror, const Cairn__Native__MirrorNote *note);
 /* Names all such topics on stderr, followed by @consequence. */

@@ -74,6 +74,29 @@ void mirrors_print_notes(const struct cli *cli, FILE *out, Note *const *notes, s
     free((void *)sorted);
 }
 
+Note **mirrors_find_notes(const MirrorStatus *m, const json_t *topics, const char *code, size_t *n)
+{
+    Note **found = (Note **)calloc(m->n_notes + 1, sizeof *found);
+
+    *n = 0;
+    for (size_t i = 0; found != NULL && i < m->n_notes; i++) {
+        if (strcmp(m->notes[i]->code, code) == 0 &&
+            (topics == NULL || json_object_get(topics, m->notes[i]->topic) != NULL)) {
+            found[(*n)++] = m->notes[i];
+        }
+    }
+    return found;
+}
+
+void mirrors_warn_of_code(const struct cli *cli, const MirrorStatus *m, const json_t *topics, const char *code)
+{
+    size_t n;
+    Note **found = mirrors_find_notes(m, topics, code, &n);
+
+    mirrors_print_notes(cli, stderr, found, n, CAIRN_SEVERITY_NOTE);
+    free((void *)found);
+}
+
 bool mirrors_is_left_out(const MirrorStatus *m, const Note *note)
 {
     if (note->topic[0] == '\0' || strcmp(note->code, "config_not_copied") == 0) {

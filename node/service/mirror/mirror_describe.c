@@ -163,7 +163,8 @@ static void add_holes(struct description *d, const struct metadata_topic *t)
         mirror_add_note(d->out, MIRROR_NOTE, "records_compacted", t->name,
                         "the source compacted, deduplicated or erased records while the mirror was behind. That is "
                         "normal. But if its delete.retention.ms or cleanup.policy was changed and changed back at that "
-                        "time, the copy may still have keys that were deleted there") == NULL) {
+                        "time, the copy may still have keys that were deleted there, so compare the two topics") ==
+            NULL) {
         d->failed = true;
     }
 }
