@@ -15,6 +15,7 @@ from cluster import check, newest_version, wait_until
 from locksmith import Locksmith
 
 LIMIT_S = 120
+COMPACTS_SOON = {"retention.check.interval.ms": 500}
 INTERRUPTION_S = 6  # a mirror notices one of more than 5 s
 WARNING, NOTE = "If that was no erasure, the topic", "while the mirror was behind"
 CODECS = ("none", "gzip", "snappy", "lz4", "zstd")
@@ -78,14 +79,17 @@ def compact_during_a_pause(source, target):
     target.run("mirror check users", says="To fix it, repeat the erasure here")
     standby = f"--source {target.cluster.bootstrap()} --from {target.cluster.kafka_bootstrap()}"
     source.run(f"mirror switchover users {standby} --strict --yes", status=1, says=WARNING)
-    target.run("erase key users gone --yes")  # which explains the holes
+    target.run("erase key users gone --yes", "plain")  # which explains the holes
     target.until("mirror describe users", NOTE)
     check(WARNING not in target.run("mirror describe users"), "the erasure has not ended the warning")
     source.run(f"mirror switchover users {standby} --yes", says=NOTE)
 
 
 def main(build_dir):
-    with Locksmith.of_new_cluster(build_dir, 1) as source, Locksmith.of_new_cluster(build_dir, 3) as target:
+    with (
+        Locksmith.of_new_cluster(build_dir, 1, COMPACTS_SOON) as source,
+        Locksmith.of_new_cluster(build_dir, 3) as target,
+    ):
         for side in source, target:
             side.until("cluster upgrade", f"version {newest_version()}")
         origin = source.cluster.nodes[1]
