@@ -42,6 +42,7 @@ KAFKAS = {"registry_url",  # of the pytest fixture
           "at_least_once", "max.poll.interval.ms", "bootstrap.servers", "enable.idempotence", "exactly.once.source.support",
           "buffer.memory", "client.software.name",
           "group.instance.id", "group.protocol", "group.remote.assignor", "isolation.level", "processing.guarantee",
+          "enable.auto.offset.store",
           "request.timeout.ms", "schema.registry.url", "socket.timeout.ms", "topic.metadata.refresh.interval.ms",
           "topic.metadata.propagation.max.ms",
           "transaction.version", "transactional.id", "auto.offset.reset", "client.id", "fetch.min.bytes",
