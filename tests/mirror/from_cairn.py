@@ -72,6 +72,14 @@ def shorten_retention_during_a_pause(source, target):
     target.run("mirror delete guests --yes")
 
 
+def the_warning_outlasts_a_promotion(source, target):
+    miss_a_tombstone(source, target, "members", "cleanup.policy=delete")
+    target.until("mirror describe members", WARNING)
+    target.run("mirror promote members", says=WARNING)
+    target.until("mirror describe members", WARNING)
+    target.run("mirror delete members --yes")
+
+
 def compact_during_a_pause(source, target):
     miss_a_tombstone(source, target, "users", "cleanup.policy=delete")
     target.until("cluster check", WARNING)
@@ -80,6 +88,7 @@ def compact_during_a_pause(source, target):
     standby = f"--source {target.cluster.bootstrap()} --from {target.cluster.kafka_bootstrap()}"
     source.run(f"mirror switchover users {standby} --strict --yes", status=1, says=WARNING)
     target.run("erase key users gone --yes", "plain")  # which explains the holes
+    wait_until("it is only a note", lambda: WARNING not in target.attempt("cluster check")[1], LIMIT_S)
     target.until("mirror describe users", NOTE)
     check(WARNING not in target.run("mirror describe users"), "the erasure has not ended the warning")
     source.run(f"mirror switchover users {standby} --yes", says=NOTE)
@@ -118,6 +127,7 @@ def main(build_dir):
         check(WARNING not in old and NOTE not in old, "a topic without holes has a note about them")
         target.run("mirror delete old --delete-topics --yes")
         shorten_retention_during_a_pause(source, target)
+        the_warning_outlasts_a_promotion(source, target)
         compact_during_a_pause(source, target)
 
 
