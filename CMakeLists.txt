@@ -1,11 +1,22 @@
-cmake_minimum_required(VERSION 3.25)
+cmake_minimum_required(VERSION 4.4)
 project(cairn VERSION 0.8.0 LANGUAGES C)
 
-set(CMAKE_C_STANDARD 17)
+if(CMAKE_C_COMPILER_ID STREQUAL GNU AND CMAKE_C_COMPILER_VERSION VERSION_GREATER_EQUAL 16)
+    # Without this, {0} clears only the first member of a union, and protobuf-c frees the rest of a oneof as a pointer.
+    # clang clears all of it, and the padding of structs, by itself. tests/unit/proto/base/test_initializers.c checks both.
+    add_compile_options(-fzero-init-padding-bits=all)
+elseif(NOT (CMAKE_C_COMPILER_ID STREQUAL Clang AND CMAKE_C_COMPILER_VERSION VERSION_GREATER_EQUAL 22))
+    message(FATAL_ERROR "Cairn needs GCC 16 or clang 22, but ${CMAKE_C_COMPILER} is ${CMAKE_C_COMPILER_ID} "
+                        "${CMAKE_C_COMPILER_VERSION}. On Debian, this installs GCC 16 and puts it on the PATH:\n"
+                        "  . ${PROJECT_SOURCE_DIR}/deploy/toolchain/activate")
+endif()
+
+set(CMAKE_C_STANDARD 23)
 set(CMAKE_C_STANDARD_REQUIRED ON)
 set(CMAKE_C_EXTENSIONS ON)
-set(CMAKE_CXX_STANDARD 17) # for the files that use libprotobuf and RE2
+set(CMAKE_CXX_STANDARD 23) # for the files that use libprotobuf and RE2
 set(CMAKE_CXX_STANDARD_REQUIRED ON)
+set(CMAKE_CXX_SCAN_FOR_MODULES OFF)
 set(CMAKE_POSITION_INDEPENDENT_CODE ON)
 set(CMAKE_EXPORT_COMPILE_COMMANDS ON)
 if(NOT CMAKE_BUILD_TYPE)
@@ -64,6 +75,9 @@ find_program(PROTOC_C protoc-c REQUIRED)
 
 if(NOT CAIRN_CLIENT_ONLY)
     enable_language(CXX)
+    # The programs must run where libstdc++ is older than the compiler. Their copy is hidden from libprotobuf and RE2,
+    # which keep the system's.
+    add_link_options("$<$<LINK_LANG_AND_ID:CXX,GNU>:-static-libstdc++;LINKER:--exclude-libs,libstdc++.a>")
     # Below 0.18 libraft commits entries of earlier terms by counting replicas, which Raft 5.4.2 forbids:
     # acknowledged records can be lost. From 0.22.1 on it has the step API that raft/core drives.
     pkg_check_modules(RAFT IMPORTED_TARGET raft)
@@ -146,6 +160,7 @@ endfunction()
 
 if(CAIRN_TESTS)
     enable_testing()
+    set(CMAKE_TEST_LAUNCHER env) # "ctest --show-only" omits a command whose first word is not built yet.
     if(NOT Python3_EXECUTABLE) # The interpreter itself: a version manager's wrapper would slow down the start of each test.
         execute_process(COMMAND python3 -c "import sys; print(sys.executable, end='')" OUTPUT_VARIABLE Python3_EXECUTABLE)
     endif()

@@ -6,6 +6,8 @@ from pathlib import Path
 
 HERE = Path(__file__).resolve().parent
 ROOT = HERE.parents[1]
+# Releases up to 0.8.0 rely on {0} clearing a whole union, and crash if GCC 15 or later builds them without the flag.
+WITH_NEWER_COMPILER = ["-DCMAKE_C_FLAGS=-fzero-init-padding-bits=unions", "-DCAIRN_WERROR=OFF"]
 
 
 class Build:
@@ -54,6 +56,7 @@ class Release:
                 "-DCMAKE_C_COMPILER_LAUNCHER=ccache",
             )  # The second is for releases before 0.4.0.
             configure = ["cmake", "--preset=release", "-B", folder, "--log-level=ERROR", "--no-warn-unused-cli"]
+            configure += WITH_NEWER_COMPILER
             if not (folder / "build.ninja").exists():
                 subprocess.run([*configure, *ccache, *options], cwd=source, check=True)
             subprocess.run(["ninja", "-C", folder, "--quiet", *targets], check=True)

@@ -1,4 +1,4 @@
-foreach(name block err cursor varint list crc32c murmur2 uuid histogram log sha256 text units)
+foreach(name block err cursor varint list crc32c murmur2 uuid histogram initializers log sha256 text units)
     cairn_test(test_base_${name} SOURCES test_${name}.c LIBS cairn_base)
 endforeach()
 
