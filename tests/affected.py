@@ -16,7 +16,7 @@ from pathlib import Path
 sys.path.append(str(Path(__file__).with_name("lint")))
 
 import tidy
-from results import ctest_tests, quoted, select
+from results import ctest_tests, quoted
 from stages import git
 
 COMPILED = (".c", ".cc", ".h", ".def")
@@ -64,10 +64,10 @@ def choose(root, build):
     is_reconfigured = any(Path(name).name.startswith("CMake") for name in changed)
     is_everything = is_reconfigured or any(name.endswith(COMPILED) and not (root / name).exists() for name in changed)
 
-    tests, units = [], select(build, ["-L", "^unit$", "-LE", "^full$"])
-    for name, words in ctest_tests(build):
+    tests = []
+    for name, words in ctest_tests(build, "-L", "^unit$", "-LE", "^full$"):
         is_script = not words[0].startswith(f"{build}/")  # The build does not know what a script reads.
-        if name in units and (is_script or is_everything or affected.intersection(words)):
+        if is_script or is_everything or affected.intersection(words):
             tests.append(name)
 
     if is_everything or any(name.startswith(LINT_SETTINGS) for name in changed):

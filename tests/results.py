@@ -18,7 +18,6 @@ import json
 import os
 import re
 import resource
-import shlex
 import signal
 import subprocess
 import sys
@@ -62,22 +61,21 @@ def select(build_dir, selection):
     return {test["name"]: test for test in json.loads(listing)["tests"]}
 
 
-def ctest_tests(folder):
-    """Each test's name and the words of its command, which `ctest --show-only` omits if the program is not built."""
-    file = folder / "CTestTestfile.cmake"
-    text = file.read_text() if file.exists() else ""
-    for name, arguments in re.findall(r"^\s*add_test\((\S+) (.*)\)$", text, re.MULTILINE):
-        yield name.strip("[=]"), shlex.split(arguments)
-    for name in re.findall(r'^subdirs\("(.*)"\)$', text, re.MULTILINE):
-        yield from ctest_tests(folder / name)
+def ctest_tests(build_dir, *selection):
+    """Each selected test's name and the words of its command. CMAKE_TEST_LAUNCHER, which is left out here, lets ctest
+    list the commands whose programs are not built yet."""
+    for name, test in select(build_dir, selection).items():
+        if "command" not in test:
+            sys.exit(f'ctest cannot find the program of the test "{name}"')
+        yield name, test["command"][1:] if Path(test["command"][0]).name == "env" else test["command"]
 
 
 def programs(build_dir, *selection):
     """Prints the programs of the build that the commands of the selected tests name, as targets for ninja."""
-    build, wanted = Path(build_dir).resolve(), select(build_dir, selection)
+    build = Path(build_dir).resolve()
     listing = subprocess.check_output(["ninja", "-C", build, "-t", "targets", "all"], text=True)
     linked = {str(build / name): name for name in re.findall(r"(?m)^(.+): \w+_EXECUTABLE_LINKER", listing)}
-    print(*{linked[word] for name, words in ctest_tests(build) if name in wanted for word in words if word in linked})
+    print(*{linked[word] for _, words in ctest_tests(build, *selection) for word in words if word in linked})
 
 
 def quoted(*values):

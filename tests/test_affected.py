@@ -13,10 +13,11 @@ from stages import git
 RESULTS = Path(__file__).resolve().with_name("results.py")
 FILES = {
     ".gitignore": "build\n",
-    "CMakeLists.txt": """cmake_minimum_required(VERSION 3.25)
+    "CMakeLists.txt": """cmake_minimum_required(VERSION 4.4)
 project(p C)
 set(CMAKE_EXPORT_COMPILE_COMMANDS ON)
 enable_testing()
+set(CMAKE_TEST_LAUNCHER env)
 add_custom_command(OUTPUT made.h COMMAND cp ../made.txt made.h DEPENDS made.txt)
 add_library(lib lib.c)
 foreach(name linked plain reads slow)
@@ -70,7 +71,8 @@ class Affected(unittest.TestCase):
         self.assertEqual((sorted(chosen), linted), (tests, files))
 
     def test_only_the_programs_of_the_selected_tests_are_built(self):
-        command = [sys.executable, "-B", RESULTS, "programs", "build", "-R", "given|linked|script"]
+        subprocess.check_output(["cmake", "-G", "Ninja", "-B", "build/empty"])
+        command = [sys.executable, "-B", RESULTS, "programs", "build/empty", "-R", "given|linked|script"]
         self.assertEqual(sorted(subprocess.check_output(command, text=True).split()), ["linked", "plain"])
 
     def test_no_change(self):

@@ -13,6 +13,10 @@ from pathlib import Path
 
 from reference import NOTICE
 
+sys.path.append(str(Path(__file__).resolve().parents[1]))
+
+from results import select
+
 ROOT = Path(__file__).resolve().parents[2]
 SITE = ROOT / "deploy/site"
 WORDS_MAX = 85000  # for all pages that are not generated
@@ -181,11 +185,11 @@ def kafka_errors(_manual):
 
 def cited_tests(manual):
     """The tests of the guarantees are registered, and the tested versions of other software are those in the tests."""
-    registered = "".join(path.read_text() for path in manual.folder.parents[1].rglob("CTestTestfile.cmake"))
+    registered = select(manual.folder.parents[1], [])
     for name in re.findall(
         r"`((?:sim|jepsen|integration|interop|machines)_\w+)`", (SITE / "start/guarantees.md").read_text()
     ):
-        if not re.search(rf"add_test\(\W*{name}\b", registered):
+        if name not in registered:
             yield f"start/guarantees.md: there is no test {name}"
     table = (SITE / "reference/tested-software.md").read_text()
     for software, versions, place in re.findall(r"^\| (.*?) \| (\d[\d., ]+) \| `(.*?)`", table, re.M):
