@@ -11,7 +11,7 @@ import exempt
 
 RUN = Path(__file__).with_name("run")
 BAD_SHELL = "#!/bin/sh\nrm $1\n"
-PROJECT = """cmake_minimum_required(VERSION 3.25)
+PROJECT = """cmake_minimum_required(VERSION 4.4)
 project(p C)
 set(CMAKE_EXPORT_COMPILE_COMMANDS ON)
 add_custom_command(OUTPUT divisor.h COMMAND cp ../../divisor.txt divisor.h DEPENDS divisor.txt)

@@ -19,6 +19,7 @@ import exempt
 
 ROOT = Path(__file__).resolve().parents[2]
 INCLUDE = re.compile(rb'(?m)^\s*#\s*include\s*["<]([^">]+)[">]')
+ONLY_FOR_GCC = re.compile(r" -f(no-ipa-icf|zero-init-padding-bits=\w+)")
 # A header is checked as a file of its own, and the compiler has given its warnings already.
 OPTIONS = ["--quiet", "--header-filter=^$", "--extra-arg=-w"]
 OPTIONS += [f"--extra-arg={word}" for word in ("-Xclang", "-analyzer-config", "-Xclang", "mode=shallow")]
@@ -43,12 +44,12 @@ def inputs_of(name: str, root: Path, build_dir: Path) -> dict[Path, bytes]:
 
 
 def compile_commands(build_dir: Path) -> dict[str, dict[str, str]]:
-    database = (build_dir / "compile_commands.json").read_text().replace(" -fno-ipa-icf", "")  # Only GCC knows it.
+    database = ONLY_FOR_GCC.sub("", (build_dir / "compile_commands.json").read_text())
     return {entry["file"]: entry for entry in json.loads(database)}
 
 
 def settings_in(tree: Path) -> bytes:
-    program = Path(shutil.which("clang-tidy-19") or __file__).stat()
+    program = Path(shutil.which("clang-tidy-22") or __file__).stat()
     options = runpy.run_path(str(tree / "tests/lint/tidy.py"))["OPTIONS"]
     return (tree / ".clang-tidy").read_bytes() + f"{options} {program.st_size} {program.st_mtime}".encode()
 
@@ -102,6 +103,6 @@ def commands(files: list[str], root: Path, build_dir: Path, passed: Path, base: 
     if base and hashes:
         hashes = changed_since(base, hashes, root)
     print(f"clang-tidy: checking {len(hashes)} of {len(files)} files; the others have passed with the same input")
-    tidy = ["clang-tidy-19", "-p", str(folder), f"--config-file={ROOT}/.clang-tidy", *OPTIONS]
+    tidy = ["clang-tidy-22", "-p", str(folder), f"--config-file={ROOT}/.clang-tidy", *OPTIONS]
     names = sorted(hashes, key=lambda name: not name.endswith(".cc"))  # C++ takes longest.
     return [["sh", "-c", '"$@" && touch "$0"', str(passed / hashes[name]), *tidy, name] for name in names]
