@@ -148,6 +148,19 @@ static void partitions_without_a_majority_go_offline_and_are_not_healed(void **s
     assert_int_equal(model_count(document, "warnings"), 1);
 }
 
+static void a_compacted_partition_that_goes_offline_reserves_no_room(void **state)
+{
+    begin("    ", PARTITIONS, 30);
+    size_t first = model_add_partitions(model.n_partitions, 1, 1);
+    ModelPartition *compacted = model.partitions[first];
+    compacted->bytes = compacted->spare_bytes = GB;
+    model_measure();
+    const json_t *loss = lose(compacted->replicas[0], 0);
+    assert_int_equal(model_number(loss, "offline"), 1);
+    assert_int_equal(healing(loss, "copies"), 90);
+    assert_int_equal(healing(loss, "replicas_without_room"), 0);
+}
+
 static void a_replica_that_is_behind_does_not_count(void **state)
 {
     begin("   ", PARTITIONS, 30);
@@ -229,6 +242,7 @@ int main(int argc, char **argv)
         cmocka_unit_test(four_nodes_pass_only_with_room),
         cmocka_unit_test(the_time_follows_the_throttle),
         cmocka_unit_test(partitions_without_a_majority_go_offline_and_are_not_healed),
+        cmocka_unit_test(a_compacted_partition_that_goes_offline_reserves_no_room),
         cmocka_unit_test(a_replica_that_is_behind_does_not_count),
         cmocka_unit_test(the_metadata_quorum_counts),
         cmocka_unit_test(it_says_when_healing_waits),
