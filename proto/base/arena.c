@@ -1,5 +1,6 @@
 #include "proto/base/arena.h"
 
+#include <stdckdint.h>
 #include <stdint.h>
 #include <stdlib.h>
 
@@ -60,7 +61,7 @@ int arena_alloc(struct arena *arena, size_t count, size_t item_size, void **out)
         *out = NULL;
         return 0;
     }
-    if (__builtin_mul_overflow(count, item_size, &size) || size > arena->size_max - arena->size) {
+    if (ckd_mul(&size, count, item_size) || size > arena->size_max - arena->size) {
         return ERR_TOO_BIG;
     }
     size = (size + ALIGNMENT - 1) & ~(size_t)(ALIGNMENT - 1);

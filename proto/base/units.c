@@ -2,6 +2,7 @@
 
 #include <ctype.h>
 #include <inttypes.h>
+#include <stdckdint.h>
 #include <stdio.h>
 #include <string.h>
 #include <strings.h>
@@ -30,8 +31,7 @@ static bool digits(const char **at, unsigned min, unsigned max, uint64_t *number
     unsigned n = 0;
 
     for (*number = 0; n < max && isdigit((unsigned char)**at); n++, ++*at) {
-        if (__builtin_mul_overflow(*number, 10U, number) ||
-            __builtin_add_overflow(*number, (unsigned)(**at - '0'), number)) {
+        if (ckd_mul(number, *number, 10U) || ckd_add(number, *number, (unsigned)(**at - '0'))) {
             return false;
         }
     }

@@ -1,6 +1,7 @@
 #include "proto/record/record_inspect.h"
 
 #include <stdarg.h>
+#include <stdckdint.h>
 #include <stdio.h>
 #include <sys/param.h>
 
@@ -44,8 +45,8 @@ static int check_timestamps(const struct record_batch_header *h, int64_t delta_m
     int64_t oldest;
     int64_t newest;
 
-    if (__builtin_add_overflow(h->base_timestamp, delta_min, &oldest) ||
-        __builtin_add_overflow(h->base_timestamp, delta_max, &newest) || oldest < RECORD_TIMESTAMP_MIN ||
+    if (ckd_add(&oldest, h->base_timestamp, delta_min) ||
+        ckd_add(&newest, h->base_timestamp, delta_max) || oldest < RECORD_TIMESTAMP_MIN ||
         newest > RECORD_TIMESTAMP_MAX) {
         return fail(ERR_INVALID_TIMESTAMP, errmsg, "record timestamps %lld%+lld..%+lld ms are out of range",
                     (long long)h->base_timestamp, (long long)delta_min, (long long)delta_max);

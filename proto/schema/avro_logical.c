@@ -2,6 +2,7 @@
  * ignored, and its values are those of the underlying type. */
 #include <ctype.h>
 #include <endian.h>
+#include <stdckdint.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -204,7 +205,7 @@ static bool print_time(const struct avro_type *t, struct cursor *from, FILE *out
                             .nanos = (uint32_t)((rest < 0 ? rest + units : rest) * (NANOS_PER_SECOND / units))};
     char text[ISO_TIME_SIZE];
 
-    if (time.parts == ISO_DATE && __builtin_mul_overflow(number, ISO_DAY_SECONDS, &time.seconds)) {
+    if (time.parts == ISO_DATE && ckd_mul(&time.seconds, number, ISO_DAY_SECONDS)) {
         return false;
     }
     if (!iso_time_format(time, t->logical->digits, text)) {
@@ -239,8 +240,8 @@ static bool write_time(const struct avro_type *t, const json_t *value, FILE *out
         return false;
     }
     int borrow = time.seconds < 0; /* so that the product does not overflow for the earliest timestamps */
-    if (__builtin_mul_overflow(time.seconds + borrow, units, &number) ||
-        __builtin_add_overflow(number, time.nanos / nanos_per_unit - borrow * units, &number)) {
+    if (ckd_mul(&number, time.seconds + borrow, units) ||
+        ckd_add(&number, number, time.nanos / nanos_per_unit - borrow * units)) {
         return false;
     }
     avro_write_long(out, time.parts == ISO_DATE ? number / ISO_DAY_SECONDS : number);
