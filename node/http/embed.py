@@ -6,6 +6,7 @@
 import hashlib
 import pathlib
 import re
+import shutil
 import sys
 import urllib.parse
 import zlib
@@ -14,19 +15,19 @@ HERE = pathlib.Path(__file__).resolve().parent
 TYPES = {".html": "text/html", ".css": "text/css", ".js": "text/javascript", ".json": "application/json",
          ".svg": "image/svg+xml", ".png": "image/png"}
 FORWARDS_TO = re.compile(r'<a id="moved" href="([^"]*)"')
-ESCAPED = [chr(b) if 32 <= b < 127 and chr(b) not in '"\\?' else "\\%03o" % b for b in range(256)]
 TOKEN = re.compile(r"""'(\\.|[^'\\])*'|"(\\.|[^"\\])*"|//.*|[\w$]+|[\s\S]""")
 REGEX = re.compile(r"//.*|/(\\.|\[(\\.|[^]\\])*]|[^/\\])+/\w*")
 TEMPLATE_TEXT = re.compile(r"(?s).(\\.|[^\\])*?(`|\$\{)")  # from ` or } to the next ` or ${
 NEEDS_BLANK = re.compile(r"[\w$]{2}|\+\+|--|//|\d\.|\?\.")
 
 
-def row(path, data):
+def row(path, data, folder):
     kind = TYPES[pathlib.PurePath(path).suffix or ".html"]
     kind += "" if kind == "image/png" else "; charset=utf-8"
     packed = zlib.compress(data, 9)
-    text = "".join('\n     "%s"' % "".join(ESCAPED[b] for b in packed[at:at + 64]) for at in range(0, len(packed), 64))
     etag = hashlib.sha256(data).hexdigest()[:16]
+    (folder / etag).write_bytes(packed)  # Named after its content, because ccache does not follow #embed.
+    text = ' (const char *)(const unsigned char[]){\n#embed "%s/%s"\n     }' % (folder.name, etag)
     moved = FORWARDS_TO.search(data.decode(errors="replace"))
     location = '"%s"' % urllib.parse.urljoin(path, moved[1]) if moved else "NULL"
     return '    {"%s", "%s", "\\"%s\\"", %s,%s,\n     %d, %d},\n' % (path, kind, etag, location, text, len(packed), len(data))
@@ -83,9 +84,12 @@ def main():
     preloads = "".join('<link rel="modulepreload" href="%s">\n' % path[1:] for path in sorted(files) if path.endswith(".js"))
     files["/index.html"] = files["/index.html"].replace(b"<!-- modulepreload -->\n", preloads.encode())
     files.update(manual_files(pathlib.Path(manual)))
+    folder = pathlib.Path(output).with_suffix("")
+    shutil.rmtree(folder, ignore_errors=True)
+    folder.mkdir()
     pathlib.Path(output).write_text('/* Made by node/http/embed.py. */\n#include "node/http/files.h"\n\n'
                                     "const struct http_file http_built_in_files[] = {\n%s    {0},\n};\n" %
-                                    "".join(row(*file) for file in sorted(files.items())))
+                                    "".join(row(*file, folder) for file in sorted(files.items())))
 
 
 if __name__ == "__main__":
