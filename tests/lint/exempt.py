@@ -36,7 +36,7 @@ def problems(root: Path) -> list[str]:
         found.append("two entries have the same original file")
     try:
         allowed = set(git(root, "ls-tree", "-r", "--name-only", base).splitlines())
-    except (subprocess.CalledProcessError, FileNotFoundError):
+    except subprocess.CalledProcessError, FileNotFoundError:
         problem = f"the list cannot be compared with commit {base}, which this copy of the source lacks"
         print(f"{LIST}: {problem}")
         return [*found, problem] if os.environ.get("CI") else found

@@ -30,29 +30,30 @@ static int begin(struct switchover *s)
 {
     const Cairn__Native__DescribeSchedulesResponse *all = s->schedules[false];
     const struct reverse_args *a = &s->r.args;
-    MirrorSwitchover new = CAIRN__NATIVE__MIRROR_SWITCHOVER__INIT;
+    MirrorSwitchover switchover = CAIRN__NATIVE__MIRROR_SWITCHOVER__INIT;
     char option[ERRMSG_SIZE * 2];
 
     (void)snprintf(option, sizeof option, a->source_profile != NULL ? "--source-profile %s" : "--source %s",
                    a->source_profile != NULL ? a->source_profile : a->source);
-    new.standby_option = option;
-    new.standby_mirror = s->r.old->name;
-    new.began_ms = wall_clock_ms();
-    new.schedules = (char **)calloc(all->n_schedules + 1, sizeof *new.schedules);
-    for (size_t i = 0; new.schedules != NULL &&i < all->n_schedules; i++) {
+    switchover.standby_option = option;
+    switchover.standby_mirror = s->r.old->name;
+    switchover.began_ms = wall_clock_ms();
+    switchover.schedules = (char **)calloc(all->n_schedules + 1, sizeof *switchover.schedules);
+    for (size_t i = 0; switchover.schedules != NULL && i < all->n_schedules; i++) {
         char *name = all->schedules[i]->name;
 
         if (!all->schedules[i]->paused &&
             (mirrors_selects(s->r.old, name) || mirrors_find_topic(s->r.old, name) != NULL)) {
-            new.schedules[new.n_schedules++] = name;
+            switchover.schedules[switchover.n_schedules++] = name;
         }
     }
-    int rv = new.schedules != NULL ? prerequisites_check_rights(&s->r, &new) : mirrors_fail("out of memory");
+    int rv =
+        switchover.schedules != NULL ? prerequisites_check_rights(&s->r, &switchover) : mirrors_fail("out of memory");
     if (rv == EXIT_OK) {
-        rv = reversal_begin_switchover(&s->r, &new);
+        rv = reversal_begin_switchover(&s->r, &switchover);
     }
-    free((void *)new.schedules);
-    s->began_ms = rv == EXIT_OK ? new.began_ms : 0;
+    free((void *)switchover.schedules);
+    s->began_ms = rv == EXIT_OK ? switchover.began_ms : 0;
     s->since_ns = clock_ns(); /* from now on, no topic can be created */
     return rv;
 }
