@@ -8,7 +8,8 @@ if(CMAKE_C_COMPILER_ID STREQUAL GNU AND CMAKE_C_COMPILER_VERSION VERSION_GREATER
 elseif(NOT (CMAKE_C_COMPILER_ID STREQUAL Clang AND CMAKE_C_COMPILER_VERSION VERSION_GREATER_EQUAL 22))
     message(FATAL_ERROR "Cairn needs GCC 16 or clang 22, but ${CMAKE_C_COMPILER} is ${CMAKE_C_COMPILER_ID} "
                         "${CMAKE_C_COMPILER_VERSION}. On Debian, this installs GCC 16 and puts it on the PATH:\n"
-                        "  . ${PROJECT_SOURCE_DIR}/deploy/toolchain/activate")
+                        "  ${PROJECT_SOURCE_DIR}/deploy/install-deps && . ${PROJECT_SOURCE_DIR}/deploy/toolchain/activate\n"
+                        "Then configure again, with --fresh.")
 endif()
 
 set(CMAKE_C_STANDARD 23)

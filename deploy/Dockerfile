@@ -1,11 +1,12 @@
 # Cairn's image, for amd64 or arm64. In the root of a clone:
 #   docker build --file deploy/Dockerfile --tag localhost/cairn .
-# BASE may be any image of Debian 12 or 13.
+# BASE may be any image of Debian 12 or 13. The build also needs PyPI and conda-forge, for GCC 16 and CMake 4.4.
 ARG BASE=debian:13
 
 # tests/run and deploy/static-build use this stage too, with their own OPTIONS.
 FROM $BASE AS tools
 COPY deploy/install-deps deploy/libraries /deploy/
+COPY deploy/toolchain /deploy/toolchain
 RUN /deploy/install-deps
 ARG OPTIONS=--packages
 RUN /deploy/install-deps $OPTIONS && apt-get -qq update

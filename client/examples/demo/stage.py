@@ -242,6 +242,7 @@ def parser_for(system: str, description: str) -> argparse.ArgumentParser:
 
 def build(dependencies):
     root = EXAMPLES.parent.parent
+    os.environ["PATH"] = "/opt/cairn-toolchain/bin:" + os.environ["PATH"]  # as deploy/toolchain/activate does
     for command in (["deploy/install-deps", dependencies],
                     ["cmake", "--preset=release", "-Bbuild/examples", "--log-level=WARNING", "-DCAIRN_TESTS=OFF",
                      "-DCAIRN_WERROR=OFF", "-DCAIRN_EXAMPLES=ON"],
