@@ -4,10 +4,31 @@
 #include <string.h>
 
 #include "node/fsm/metadata/metadata_fsm.h"
+#include "proto/base/address.h"
 
 static bool is_wildcard(const char *address)
 {
     return strncmp(address, "0.0.0.0:", strlen("0.0.0.0:")) == 0 || strncmp(address, "[::]:", strlen("[::]:")) == 0;
+}
+
+static bool is_on_network(const char *address)
+{
+    return !address_is_local(address) && strncmp(address, "localhost:", strlen("localhost:")) != 0;
+}
+
+/* The first address that other machines can use. A listener that nobody needs often keeps its default, which is on
+ * loopback. */
+static const char *advertised_address(const struct metadata_node *n)
+{
+    for (uint32_t i = 0; i < n->n_listeners; i++) {
+        if (is_on_network(n->listeners[i].value)) {
+            return n->listeners[i].value;
+        }
+    }
+    if (n->n_listeners == 0 || is_on_network(n->peer_address)) {
+        return n->peer_address;
+    }
+    return n->listeners[0].value;
 }
 
 /* A node that listens on all interfaces gets the host that it advertises to clients, which its certificate names. One
@@ -20,7 +41,7 @@ static json_t *target_of(const struct metadata_node *n, const char *own_address)
     if (is_registered && !is_wildcard(n->http_address)) {
         return json_string(n->http_address);
     }
-    const char *advertised = n->n_listeners > 0 ? n->listeners[0].value : n->peer_address;
+    const char *advertised = advertised_address(n);
     const char *host_end = strrchr(advertised, ':');
     const char *port = strrchr(is_registered ? n->http_address : own_address, ':');
 

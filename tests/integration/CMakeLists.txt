@@ -130,6 +130,7 @@ scenarios(slow group_account_moves)
 scenarios("slow;full" group_account)
 scenarios(slow group_remedies)
 scenarios("" retries_command)
+scenarios("" targets_are_reachable)
 scenarios("slow;full" paged_once)
 set_tests_properties(integration_paged_once PROPERTIES TIMEOUT 1800) # the alert rules wait for minutes
 scenarios(sanitized slow_consumers failed_is_done)

@@ -1,5 +1,6 @@
 """What a node needs from its machine: system calls under systemd, a socket in data.dir, and addresses in a pod."""
 
+import json
 import os
 import re
 import socket
@@ -10,6 +11,7 @@ from pathlib import Path
 from cairntest import Cairn
 from cluster import Cluster, check, wait_until
 from locksmith import own_network
+from monitoring import scrape
 
 DEPLOY = Path(__file__).resolve().parents[2] / "deploy"
 SKIPPED = 77
@@ -71,4 +73,41 @@ def pod_addresses(env):
                 socket.create_connection((address, port), 60).close()
 
 
-TESTS = {f.__name__: f for f in (unit_allows_system_calls, admin_socket_comes_late, pod_addresses)}
+def targets_are_reachable(env):
+    """/metrics/targets names a host on the network, whichever of the node's ports has one."""
+    if not own_network():
+        print("skipped: this needs a network namespace")
+        sys.exit(SKIPPED)
+    for host in "10.9.0.1", "10.9.0.2":
+        subprocess.run(["ip", "address", "add", f"{host}/32", "dev", "lo"], check=True)
+    for native, kafka, peer, wanted in (
+        ("127.0.0.1", "10.9.0.1", "10.9.0.2", "10.9.0.1"),
+        ("localhost", "10.9.0.1", "127.0.0.1", "10.9.0.1"),
+        ("10.9.0.2", "10.9.0.1", "10.9.0.1", "10.9.0.2"),
+        ("127.0.0.1", "127.0.0.1", "10.9.0.2", "10.9.0.2"),
+        ("127.0.0.2", "127.0.0.3", "127.0.0.4", "127.0.0.2"),
+    ):
+        config = {
+            "listeners": f"client@{native}:7400",
+            "kafka.listeners": f"kafka@{kafka}:9092",
+            "peer.listen": f"{peer}:7500",
+            "cluster.seeds": f"1@{peer}:7500",
+            "advertised.listeners": f"client@{native}:7400",
+            "http.listen": "0.0.0.0:9404",
+            "insecure": "true",
+        }
+        with Cluster(env.cairnd, nodes=1, config=config) as cluster:
+            node = cluster.nodes[1]
+            command = list({word.partition("=")[0]: word for word in node.command()}.values())
+            node.command = lambda _, command=command: command
+            node.start()
+            wait_until(
+                f"the target is on {wanted} with {config}",
+                lambda node=node, host=wanted: json.loads(scrape(node, "/targets"))[0]["targets"] == [f"{host}:9404"],
+                60,
+            )
+
+
+TESTS = {
+    f.__name__: f for f in (unit_allows_system_calls, admin_socket_comes_late, pod_addresses, targets_are_reachable)
+}
