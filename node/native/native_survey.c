@@ -313,6 +313,10 @@ int native_survey(struct native_session *session, struct native_call *call)
     arena_init(&r->arena, ANSWER_MEMORY_BYTES);
     r->request.free = free_request;
     r->request.long_answer = true;
+    if (m->partitions && service_balance_is_unsafe_request(&r->request.ctx, m->moving)) {
+        native_fail(&r->request, ERR_VERSION, "the metadata leader still runs release 0.8.0: finish the upgrade");
+        return 0;
+    }
     r->survey.fresh = m->whole;
     r->survey.skew = m->findings;
     r->survey.done = surveyed;

@@ -32,3 +32,5 @@ set_tests_properties(compat_self_check PROPERTIES LABELS compat TIMEOUT 600 PROC
 add_test(NAME compat_worker_93ee1c2a
          COMMAND Python3::Interpreter ${CMAKE_CURRENT_SOURCE_DIR}/run worker 93ee1c2a --build-dir ${CMAKE_BINARY_DIR})
 set_tests_properties(compat_worker_93ee1c2a PROPERTIES LABELS "compat;full" TIMEOUT 1800 PROCESSORS 2)
+add_test(NAME compat_lagging_upgrade COMMAND Python3::Interpreter -B ${CMAKE_CURRENT_SOURCE_DIR}/lagging_upgrade.py ${CMAKE_BINARY_DIR})
+set_tests_properties(compat_lagging_upgrade PROPERTIES LABELS "compat;full" TIMEOUT 3000 PROCESSORS 2)

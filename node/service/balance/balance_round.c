@@ -1,6 +1,7 @@
 /* The job of automatic rebalancing: read the status of all nodes, plan on a worker thread, and begin the moves. */
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 #include <sys/param.h>
 
 #include "node/service/balance/balance_internal.h"
@@ -222,6 +223,13 @@ static void pass_done(struct service_pass *pass)
     task_op_complete(&container_of(pass, struct balance_round, pass)->op, status_received, NULL);
 }
 
+bool service_balance_is_unsafe_request(const struct service_context *ctx, bool lists_moving)
+{
+    bool is_from_job = ctx->who->proof == as_node.who->proof && strcmp(ctx->listener, as_node.listener) == 0;
+
+    return is_from_job && !lists_moving;
+}
+
 void balance_read_status(struct task *t)
 {
     Cairn__Native__SurveyRequest request = CAIRN__NATIVE__SURVEY_REQUEST__INIT;
@@ -230,6 +238,7 @@ void balance_read_status(struct task *t)
 
     request.whole = r->whole == NULL;
     request.partitions = true;
+    request.moving = true; /* it adds nothing to the list, but 0.9.0 refuses a job that does not set it */
     r->pass = (struct service_pass){
         .node = node, .call = CALL_SURVEY, .kind = &cairn__native__survey_response__descriptor, .done = pass_done};
     task_op_begin(t, &r->op, NULL);

@@ -35,4 +35,10 @@ struct balance_headroom {
 
 struct balance_headroom service_balance_headroom(const struct service *s);
 
+/* Whether a request for this node's status comes from a job of release 0.8.0, and must be refused. That release crashes
+ * when it predicts the loss of a node while a replica of a compacted topic lags, as in every rolling upgrade. It
+ * predicts only if all running nodes have answered. Its jobs are known by leaving SurveyRequest.moving (@lists_moving)
+ * unset. */
+bool service_balance_is_unsafe_request(const struct service_context *ctx, bool lists_moving);
+
 #endif
