@@ -21,6 +21,7 @@
 #include "node/config/config.h"
 #include "node/config/config_kafka.h"
 #include "node/cpu_throttling.h"
+#include "node/crash.h"
 #include "node/descriptors.h"
 #include "node/disk_check.h"
 #include "node/fsck.h"
@@ -72,6 +73,7 @@ struct program {
     char admin_listen[ENV_PATH_MAX + 32];
     struct logger logger;
     struct log_file log;
+    struct crash crash;
     struct env *env;
     struct node *node;
     struct report report;
@@ -405,11 +407,6 @@ static void end_at_once(struct program *p, const char *complaint, int status)
     _exit(status);
 }
 
-static void flush_log(void *queue)
-{
-    (void)log_queue_flush(queue);
-}
-
 static void on_stuck(struct timer *timer)
 {
     struct program *p = container_of(timer, struct program, stuck);
@@ -481,6 +478,7 @@ static int run_node(struct program *p)
     p->replaced.run = replaced_check;
     service_on_check(node_service(p->node), &p->replaced);
     service_on_check(node_service(p->node), &p->log.check);
+    service_on_check(node_service(p->node), &p->crash.check);
     disk_check_register(&p->disk_check, node_service(p->node), &p->config);
     disk_check_log_file_systems(node_service(p->node), &p->config, &p->logger);
     system_disk_start(&p->system_disk, node_service(p->node), &p->logger);
@@ -521,7 +519,7 @@ static int run(struct program *p)
     if (rv != 0) {
         return complain(p->errmsg, rv == ERR_CONFIG ? EXIT_CORRECT_FIRST : EXIT_FAILURE);
     }
-    env_uv_before_abnormal_exit(flush_log, &p->log.queue);
+    crash_init(&p->crash, &p->log.queue, p->config.data_dir, p->config.node_id, CAIRN_VERSION);
     if (!p->config.core_dumps) {
         safety_forbid_core_dumps();
     }

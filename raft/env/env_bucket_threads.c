@@ -4,6 +4,8 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "raft/env/env_uv_impl.h"
+
 struct pool {
     pthread_mutex_t mutex;
     pthread_cond_t work;
@@ -35,7 +37,7 @@ static void *thread_main(void *arg)
     struct pool *p = arg;
     void *local = NULL;
 
-    pthread_setname_np(pthread_self(), "cairn-bucket");
+    env_uv_thread_begin("cairn-bucket");
     pthread_mutex_lock(&p->mutex);
     while (p->env != NULL) {
         struct list *link = list_pop_front(&p->queue);

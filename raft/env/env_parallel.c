@@ -4,6 +4,8 @@
 #include <stdbool.h>
 #include <stdlib.h>
 
+#include "raft/env/env_uv_impl.h"
+
 struct call {
     void (*run)(void *data, uint32_t i);
     void *data;
@@ -16,7 +18,7 @@ static void *call_main(void *argument)
 {
     const struct call *call = argument;
 
-    pthread_setname_np(pthread_self(), "cairn-start");
+    env_uv_thread_begin("cairn-start");
     call->run(call->data, call->i);
     return NULL;
 }

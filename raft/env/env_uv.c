@@ -223,7 +223,7 @@ __attribute__((noreturn)) static void fatal(struct env *env, const char *reason)
 {
     char quoted[512];
     log_event(env->logger, LOG_ERROR, "fatal", "reason=%s", log_quote(quoted, sizeof quoted, reason));
-    env_uv_prepare_abnormal_exit();
+    env_uv_prepare_abnormal_exit(0);
     _exit(ENV_FATAL_EXIT);
 }
 
@@ -254,7 +254,7 @@ void env_uv_run(struct env *env)
 static void *loop_main(void *arg)
 {
     struct env_uv *e = arg;
-    pthread_setname_np(pthread_self(), e->name);
+    env_uv_thread_begin(e->name);
     e->entry(&e->env, e->entry_data);
     env_uv_run(&e->env);
     return NULL;

@@ -31,9 +31,9 @@ int env_uv_adopt(struct env *env, int fd, struct env_conn **out) MUST_USE;
  * freed the memory, which takes seconds for each GiB, and other nodes would wait so long for a dead leader. */
 void env_uv_end_connections_on_crash(void);
 
-/* Run @cb before env_fatal() or a crash ends the process. It must be async-signal-safe, and must return soon. NULL:
- * nothing. Call this only while no loop runs. */
-void env_uv_before_abnormal_exit(void (*cb)(void *data), void *data);
+/* Run @cb before env_fatal() or a crash ends the process. @signum is the signal of the crash, or 0. @cb must be
+ * async-signal-safe, and must return soon. NULL: nothing. Call this only while no loop runs. */
+void env_uv_before_abnormal_exit(void (*cb)(void *data, int signum), void *data);
 
 /* Free the loop and close its open objects. Call it after env_uv_run() has returned and the other loops are freed. */
 void env_uv_free(struct env *env);

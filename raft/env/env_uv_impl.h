@@ -166,6 +166,8 @@ int env_uv_lock_acquire(struct env *env, const char *path, struct env_lock **out
 void env_uv_lock_release(struct env_lock *lock);
 
 /* env_uv_crash.c */
-void env_uv_prepare_abnormal_exit(void); /* runs the callback of env_uv_before_abnormal_exit() */
+void env_uv_prepare_abnormal_exit(int signum); /* runs the callback of env_uv_before_abnormal_exit() */
+/* Call it first in a new thread. It names the thread, and lets a crash be reported even if the stack overflows. */
+void env_uv_thread_begin(const char *name);
 
 #endif

@@ -62,7 +62,7 @@ static void work_execute(struct work_impl *impl)
 static void *writer_main(void *arg)
 {
     struct env_uv_writer *writer = arg;
-    pthread_setname_np(pthread_self(), "cairn-writer");
+    env_uv_thread_begin("cairn-writer");
     for (;;) {
         mailbox_wait(&writer->box);
         struct env_message *message = mailbox_take(&writer->box);
@@ -96,7 +96,7 @@ void env_uv_writer_stop(struct env_uv_writer *writer)
 static void *pool_main(void *arg)
 {
     struct env_uv_pool *pool = arg;
-    pthread_setname_np(pthread_self(), pool->is_background ? "cairn-low" : "cairn-pool");
+    env_uv_thread_begin(pool->is_background ? "cairn-low" : "cairn-pool");
     if (pool->is_background) {
         int niceness = nice(BACKGROUND_NICE); /* on Linux, it changes only this thread */
         (void)niceness;

@@ -130,7 +130,8 @@ scenarios(slow group_account_moves)
 scenarios("slow;full" group_account)
 scenarios(slow group_remedies)
 scenarios("" retries_command)
-scenarios("" targets_are_reachable)
+scenarios(sanitized crash_is_reported)
+scenarios("" crash_with_hung_disk targets_are_reachable)
 scenarios("slow;full" paged_once)
 set_tests_properties(integration_paged_once PROPERTIES TIMEOUT 1800) # the alert rules wait for minutes
 scenarios(sanitized slow_consumers failed_is_done)
@@ -170,6 +171,7 @@ foreach(name old_copy_of_one_disk silent_node majority_lost lost_certificate wai
     integration_test(repair_advice_${name} slow repair_advice.py ${CMAKE_BINARY_DIR} ${name})
 endforeach()
 if(NOT CAIRN_SANITIZE)
+    scenarios("" crash_is_logged) # a sanitizer reports SIGSEGV by itself
     integration_test(many_nodes "slow;full" many_nodes.py --new ${CMAKE_BINARY_DIR})
     set_tests_properties(integration_many_nodes PROPERTIES TIMEOUT 1800 RUN_SERIAL ON)
     scripts("slow;full" soak)

@@ -1,4 +1,4 @@
-/* The connections of a process that crashes end before the process does. */
+/* What a process does between its crash and its end. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -6,6 +6,7 @@
 
 #include <cmocka.h>
 
+#include <pthread.h>
 #include <signal.h>
 #include <stdlib.h>
 #include <sys/resource.h>
@@ -13,6 +14,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "raft/env/env_parallel.h"
 #include "raft/env/env_uv.h"
 
 /* This process holds both ends as well. So the end comes only if the child ends the connection itself. */
@@ -42,8 +44,75 @@ static void a_crash_ends_connections(void **state)
     close(pair[1]);
 }
 
+static void write_signal(void *fd, int signum)
+{
+    if (write(*(int *)fd, &signum, sizeof signum) != sizeof signum) {
+        _exit(1);
+    }
+}
+
+/* Runs @cause on the calling thread and on another one. The crash is reported once, and then ends the process. */
+static void expect_one_report(void (*cause)(void *data, uint32_t i), void *data, int signum)
+{
+    int reported[2];
+    int fds[2];
+    int status;
+
+    assert_int_equal(pipe(fds), 0);
+    pid_t child = fork();
+    assert_true(child >= 0);
+    if (child == 0) {
+        (void)setrlimit(RLIMIT_CORE, &(struct rlimit){0, 0});
+        (void)signal(signum, SIG_DFL);
+        env_uv_before_abnormal_exit(write_signal, &fds[1]);
+        env_uv_end_connections_on_crash();
+        env_parallel_threads(2, cause, data);
+        _exit(0);
+    }
+    close(fds[1]);
+    assert_int_equal(waitpid(child, &status, 0), child);
+    assert_true(WIFSIGNALED(status));
+    assert_int_equal(WTERMSIG(status), signum);
+    assert_int_equal(read(fds[0], reported, sizeof reported), sizeof reported[0]);
+    assert_int_equal(reported[0], signum);
+    close(fds[0]);
+}
+
+static void abort_together(void *barrier, uint32_t)
+{
+    pthread_barrier_wait(barrier);
+    abort();
+}
+
+static void two_threads_crash_at_once(void **)
+{
+    pthread_barrier_t barrier;
+
+    assert_int_equal(pthread_barrier_init(&barrier, NULL, 2), 0);
+    expect_one_report(abort_together, &barrier, SIGABRT);
+    pthread_barrier_destroy(&barrier);
+}
+
+/* Without the sanitizers' hooks, which would overflow the stack in their own code. */
+__attribute__((no_sanitize("address", "thread"))) static void overflow(void *on_main_thread, uint32_t)
+{
+    while ((gettid() == getpid()) == *(bool *)on_main_thread) {
+        *(volatile char *)__builtin_alloca(1024) = 0;
+    }
+}
+
+static void a_stack_overflow_is_reported(void **)
+{
+    expect_one_report(overflow, &(bool){true}, SIGSEGV);
+    expect_one_report(overflow, &(bool){false}, SIGSEGV);
+}
+
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(a_crash_ends_connections)};
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_crash_ends_connections),
+        cmocka_unit_test(two_threads_crash_at_once),
+        cmocka_unit_test(a_stack_overflow_is_reported),
+    };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

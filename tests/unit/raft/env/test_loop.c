@@ -644,7 +644,7 @@ static void fatal_logs_and_ends_the_process(void **state)
     assert_non_null(strstr(text, "fatal reason="));
 }
 
-static void write_a_byte(void *fd)
+static void write_a_byte(void *fd, int)
 {
     if (write(*(int *)fd, "x", 1) != 1) {
         _exit(1);
