@@ -3,9 +3,12 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include "proto/plan/node_loss.h"
 #include "proto/plan/plan_explain.h"
+
+#define ERROR_PERCENT 3 /* of a log: healing fills it by so much more or less than predicted */
 
 struct what_if {
     const Cairn__Native__SurveyResponse *s;
@@ -119,30 +122,69 @@ static json_t *throttle_json(const struct node_loss *loss)
     return lowest != UINT64_MAX ? json_integer((json_int_t)lowest) : json_null();
 }
 
-static json_t *healing_json(const struct node_loss *loss)
+static bool is_near_limit(const struct plan *plan)
+{
+    for (const struct plan_node *n = plan->nodes; n < plan->nodes + plan->n_nodes; n++) {
+        if (n->usable && plan_room(n, plan->max_fill_percent) < n->log_bytes_max / 100 * ERROR_PERCENT) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Healing fills logs up to the limit itself, and producers write meanwhile. So this predicts the loss again, with logs
+ * that are a little fuller. Returns how many replicas have no room then, or -1 if memory is short. */
+static json_int_t without_room_max(const struct what_if *w, set128 lost, const struct node_loss *loss)
+{
+    Cairn__Native__SurveyResponse fuller = *w->s;
+    Cairn__Native__SurveyNode nodes[PLAN_NODES_MAX];
+    Cairn__Native__SurveyNode *list[PLAN_NODES_MAX];
+
+    if (loss->without_room == 0 && !is_near_limit(&loss->plan)) {
+        return 0;
+    }
+    fuller.nodes = list;
+    fuller.n_nodes = w->before.n_nodes;
+    for (size_t i = 0; i < fuller.n_nodes; i++) {
+        nodes[i] = *w->s->nodes[i];
+        nodes[i].log_bytes += nodes[i].log_bytes_max / 100 * ERROR_PERCENT;
+        list[i] = &nodes[i];
+    }
+    struct node_loss *worse = node_loss_predict(&fuller, lost);
+    if (worse == NULL) {
+        return -1;
+    }
+    json_int_t n = MAX(worse->without_room, loss->without_room);
+    node_loss_free(worse);
+    return n;
+}
+
+static json_t *healing_json(const struct node_loss *loss, json_int_t at_worst)
 {
     json_int_t seconds = (json_int_t)plan_seconds(&loss->survey, &loss->plan, 0) + (loss->copies > 0);
 
-    return json_pack("{s:s?, s:I, s:I, s:I, s:o, s:I, s:I, s:I}", "waits", loss->healing_waits, "copies",
+    return json_pack("{s:s?, s:I, s:I, s:I, s:o, s:I, s:I, s:I, s:I}", "waits", loss->healing_waits, "copies",
                      (json_int_t)loss->copies, "bytes", (json_int_t)loss->plan.copy_bytes, "seconds", seconds,
                      "throttle_bytes_per_s", throttle_json(loss), "replicas_without_node",
                      (json_int_t)loss->without_node, "replicas_without_room", (json_int_t)loss->without_room,
-                     "missing_bytes", (json_int_t)loss->missing_bytes);
+                     "replicas_without_room_max", at_worst, "missing_bytes", (json_int_t)loss->missing_bytes);
 }
 
 /* @rack may be NULL. False: out of memory. */
 static bool add_loss(struct what_if *w, set128 lost, const char *rack)
 {
     struct node_loss *loss = node_loss_predict(w->s, lost);
+    json_int_t at_worst = loss != NULL ? without_room_max(w, lost, loss) : -1;
 
-    if (loss == NULL) {
+    if (at_worst < 0) {
+        node_loss_free(loss);
         return false;
     }
     bool passes = loss->offline == 0 && !loss->loses_metadata_quorum && loss->without_room == 0;
-    json_t *item =
-        json_pack("{s:o, s:n, s:b, s:I, s:I, s:b, s:o, s:n, s:n}", "lost_nodes", ids_json(w, lost), "rack", "ok",
-                  passes, "offline", (json_int_t)loss->offline, "no_spare", (json_int_t)loss->no_spare,
-                  "metadata_quorum", !loss->loses_metadata_quorum, "healing", healing_json(loss), "fullest", "busiest");
+    json_t *item = json_pack("{s:o, s:n, s:b, s:I, s:I, s:b, s:o, s:n, s:n}", "lost_nodes", ids_json(w, lost), "rack",
+                             "ok", passes, "offline", (json_int_t)loss->offline, "no_spare", (json_int_t)loss->no_spare,
+                             "metadata_quorum", !loss->loses_metadata_quorum, "healing", healing_json(loss, at_worst),
+                             "fullest", "busiest");
     if (rack != NULL) {
         json_text_set(item, "rack", rack);
     }

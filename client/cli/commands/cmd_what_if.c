@@ -48,6 +48,14 @@ static const char *fits_text(const json_t *healing, char out[CELL_SIZE])
 
 /* ---- one line for each loss -------------------------------------------------------------------------------------- */
 
+static const char *result_text(const json_t *loss)
+{
+    if (json_is_false(json_object_get(loss, "ok"))) {
+        return "no room";
+    }
+    return number(json_object_get(loss, "healing"), "replicas_without_room_max") > 0 ? "tight" : "ok";
+}
+
 static void add_row(struct table *t, const json_t *loss)
 {
     const json_t *healing = json_object_get(loss, "healing");
@@ -68,8 +76,7 @@ static void add_row(struct table *t, const json_t *loss)
         (void)snprintf(cells[3], CELL_SIZE, "%lld%%", number(fullest, "percent_after"));
         (void)bytes_text(json_object_get(loss, "busiest"), "load_after", cells[8]);
     }
-    const char *result = json_is_true(json_object_get(loss, "ok")) ? "ok" : "no room";
-    table_add(t, cells[0], stops ? "outage" : result, cells[1], cells[2], cells[3],
+    table_add(t, cells[0], stops ? "outage" : result_text(loss), cells[1], cells[2], cells[3],
               bytes_text(healing, "bytes", cells[4]), human_time((double)number(healing, "seconds"), cells[5]),
               cells[8], stops ? "-" : fits_text(healing, cells[6]));
 }
@@ -175,6 +182,10 @@ static void print_healing(const json_t *document, const json_t *healing)
                "node, enlarge the logs, or lower the retention.\n",
                number(healing, "replicas_without_room"), bytes_text(healing, "missing_bytes", size),
                number(document, "max_fill_percent"));
+    }
+    if (number(healing, "replicas_without_room_max") > number(healing, "replicas_without_room")) {
+        printf("Room is tight. Replicas that do not fit if the logs are slightly fuller: %lld.\n",
+               number(healing, "replicas_without_room_max"));
     }
 }
 
@@ -286,11 +297,13 @@ const struct command command_cluster_what_if = {
     .summary = "Show what the loss of a node or a rack would do, and whether self-healing has room for it",
     .examples =
         "  cairn cluster what-if\n  cairn cluster what-if --node 4,5\n  cairn cluster what-if --rack b --json\n",
-    .notes = "It changes nothing. Without options, it prints one line for each node and each rack. OFFLINE counts the "
-             "partitions that would lose their majority, and NO-SPARE those that one more failure would stop. FULLEST "
-             "and BUSIEST/S are the highest fill and load of a survivor after healing. The command exits with 1 if a "
-             "loss would take partitions or the metadata offline, or if healing would lack room. Otherwise it exits "
-             "with 3 if a running node or a leader did not answer.",
+    .notes =
+        "It changes nothing. Without options, it prints one line for each node and each rack. OFFLINE counts the "
+        "partitions that would lose their majority, and NO-SPARE those that one more failure would stop. FULLEST "
+        "and BUSIEST/S are the highest fill and load of a survivor after healing. The result "
+        "\"tight\" means that healing fits, but would not if the logs were 3 % fuller. The command exits with 1 if a "
+        "loss would take partitions or the metadata offline, or if healing would lack room. Otherwise it exits "
+        "with 3 if a running node or a leader did not answer.",
     .args = what_if_table,
     .run = run_what_if,
 };

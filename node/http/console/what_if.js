@@ -14,6 +14,8 @@ function factsOf({offline_partitions, no_spare_partitions, metadata_quorum, heal
     healing.copies && healing.waits && ['Healing begins', `After you decommission the nodes: ${healing.waits}.`],
     healing.replicas_without_node && ['No node to heal to', many(healing.replicas_without_node, 'replica')],
     healing.replicas_without_room && ['No room', `${bytes(healing.missing_bytes)} are missing for ${count(healing.replicas_without_room)} of the replicas.`],
+    healing.replicas_without_room_max > healing.replicas_without_room &&
+      ['Room is tight', `If the logs are slightly fuller, there is no room for ${many(healing.replicas_without_room_max, 'replica')}.`],
     busiest && ['Busiest survivor', `Node ${busiest.node}, with a load of ${rate(busiest.load_after)} instead of ${rate(busiest.load_before)}`]]
 }
 

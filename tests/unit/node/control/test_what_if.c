@@ -111,6 +111,26 @@ static void four_nodes_pass_only_with_room(void **state)
     assert_in_range(healing(lose(4, 0), "missing_bytes"), 120 * GB, 150 * GB);
 }
 
+static void healing_that_only_just_fits_is_tight(void **state)
+{
+    begin("    ", PARTITIONS, 60);
+    assert_int_equal(healing(lose(4, 0), "replicas_without_room_max"), 0);
+
+    begin("    ", PARTITIONS, 66); /* 88 % afterwards. A replica takes 0.73 %, so 28 of 30 fit into 21 % */
+    const json_t *loss = lose(4, 0);
+    assert_true(passes());
+    assert_int_equal(healing(loss, "replicas_without_room"), 0);
+    assert_int_equal(healing(loss, "replicas_without_room_max"), 3 * 2);
+
+    begin("    ", PARTITIONS, 78); /* 13 of 30 fit into 12 %, and 10 into 9 % */
+    loss = lose(4, 0);
+    assert_int_equal(healing(loss, "replicas_without_room"), 3 * 17);
+    assert_int_equal(healing(loss, "replicas_without_room_max"), 3 * 20);
+
+    begin("   ", PARTITIONS, 89); /* there is nothing to copy */
+    assert_int_equal(healing(lose(3, 0), "replicas_without_room_max"), 0);
+}
+
 static void the_time_follows_the_throttle(void **state)
 {
     begin("    ", PARTITIONS, 60);
@@ -240,6 +260,7 @@ int main(int argc, char **argv)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(three_nodes_pass_however_full),
         cmocka_unit_test(four_nodes_pass_only_with_room),
+        cmocka_unit_test(healing_that_only_just_fits_is_tight),
         cmocka_unit_test(the_time_follows_the_throttle),
         cmocka_unit_test(partitions_without_a_majority_go_offline_and_are_not_healed),
         cmocka_unit_test(a_compacted_partition_that_goes_offline_reserves_no_room),
