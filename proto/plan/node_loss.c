@@ -134,6 +134,9 @@ static void count_result(struct node_loss *loss, struct plan_partition *p, set12
 {
     uint32_t left_behind = (uint32_t)set128_count(p->nodes & down);
 
+    if (p->excluded) {
+        return; /* one of its nodes has joined during the survey, so the plan may not know its leader */
+    }
     if (loss->effects[p - loss->plan.partitions] == NODE_LOSS_OFFLINE) {
         plan_assign(&loss->plan, p, p->had, p->had_leader); /* there is no leader to copy from */
         return;

@@ -245,7 +245,7 @@ static bool has_too_small_substitute(const struct plan *plan)
         lacks_room |= p->lacks_room;
     }
     return substitute_percent > plan->max_fill_percent &&
-           (lacks_room || substitute_percent > others_percent + PLAN_NOISE_PERCENT) &&
+           (lacks_room || substitute_percent - PLAN_NOISE_PERCENT > others_percent) &&
            !MUTANT(HEAL_FILLS_SMALL_SUBSTITUTE);
 }
 

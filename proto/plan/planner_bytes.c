@@ -114,12 +114,18 @@ static struct mean mean_of(const struct plan *plan, set128 nodes)
     return (struct mean){(double)bytes / (double)size, bytes / MAX(count, 1)};
 }
 
+/* A node that is not usable is not in the mean, so its log may be far larger than all the others together. */
+static int64_t share_of(const struct plan_node *n, struct mean mean)
+{
+    return (int64_t)MIN(mean.fill * (double)n->log_bytes_max, (double)(INT64_MAX / PLAN_NODES_MAX));
+}
+
 int64_t plan_surpluses(const struct plan *plan, int64_t out[PLAN_NODES_MAX])
 {
     struct mean mean = mean_of(plan, ~(set128)0);
 
     for (uint32_t i = 0; i < plan->n_nodes; i++) {
-        out[i] = plan->nodes[i].bytes - (int64_t)(mean.fill * (double)plan->nodes[i].log_bytes_max);
+        out[i] = plan->nodes[i].bytes - share_of(&plan->nodes[i], mean);
     }
     return MAX(mean.bytes / 100 * PLAN_MARGIN_PERCENT, PLAN_MARGIN_BYTES);
 }
@@ -129,7 +135,7 @@ static int64_t share_among(const struct plan *plan, const struct plan_node *n, s
     struct mean mean = mean_of(plan, nodes);
     int64_t equal = MIN(mean.bytes, n->log_bytes_max / SHARE_MAX_PERCENT * SMALL_LOG_PERCENT);
 
-    return MAX((int64_t)(mean.fill * (double)n->log_bytes_max), equal);
+    return MAX(share_of(n, mean), equal);
 }
 
 /* @noise: -1, 0 or 1. A small rack may have to hold more than its share, and its nodes then share that. */

@@ -24,6 +24,8 @@ endforeach()
 cairn_test(test_plan_histories SOURCES control/test_plan_histories.c control/model_cluster.c LIBS cairn_control cairn_plan)
 cairn_test(test_plan_documents SOURCES control/test_plan_documents.c control/model_cluster.c LIBS cairn_control cairn_plan)
 cairn_test(test_what_if SOURCES control/test_what_if.c control/model_cluster.c LIBS cairn_control cairn_plan)
+cairn_test(test_random_surveys SOURCES control/test_random_surveys.c fixture/random_survey.c fixture/random_message.c
+    LIBS cairn_http)
 cairn_test(test_control_placement SOURCES control/test_control_placement.c LIBS cairn_control)
 cairn_test(test_inspect SOURCES test_inspect.c LIBS cairn_shard cairn_sim_env)
 cairn_test(test_move_plan SOURCES control/test_move_plan.c LIBS cairn_control)
@@ -69,6 +71,8 @@ add_custom_command(OUTPUT hello_job.c DEPENDS ${task_readme} VERBATIM
     COMMAND sed -n -e "/^```$/q" -e "/^#include/,$w hello_job.c" ${task_readme})
 target_sources(test_task PRIVATE hello_job.c)
 cairn_test(test_job_cancel SOURCES service/test_job_cancel.c LIBS promotion_calls TIMEOUT 600)
+cairn_test(test_random_figures SOURCES service/test_random_figures.c fixture/random_message.c LIBS promotion_calls
+    LINK_OPTIONS LINKER:--wrap=service_survey)
 cairn_test(test_held_partitions SOURCES service/test_held_partitions.c LIBS queue_calls)
 cairn_test(test_failed_disk SOURCES service/test_failed_disk.c LIBS queue_calls)
 cairn_test(test_disk_stalls SOURCES service/test_disk_stalls.c LIBS queue_calls)

@@ -181,6 +181,15 @@ static void a_compacted_partition_that_goes_offline_reserves_no_room(void **stat
     assert_int_equal(healing(loss, "replicas_without_room"), 0);
 }
 
+static void a_partition_may_name_a_node_that_has_just_joined(void **state)
+{
+    begin("    ", PARTITIONS, 30);
+    memcpy(model.partitions[0]->replicas, (uint32_t[]){5, 2, 3}, 3 * sizeof(uint32_t));
+    model.partitions[0]->leader_node = 5;
+    assert_int_equal(model_number(lose(1, 0), "offline"), 0);
+    assert_int_not_equal(model_number(lose(2, 3), "offline"), 0);
+}
+
 static void a_replica_that_is_behind_does_not_count(void **state)
 {
     begin("   ", PARTITIONS, 30);
@@ -264,6 +273,7 @@ int main(int argc, char **argv)
         cmocka_unit_test(the_time_follows_the_throttle),
         cmocka_unit_test(partitions_without_a_majority_go_offline_and_are_not_healed),
         cmocka_unit_test(a_compacted_partition_that_goes_offline_reserves_no_room),
+        cmocka_unit_test(a_partition_may_name_a_node_that_has_just_joined),
         cmocka_unit_test(a_replica_that_is_behind_does_not_count),
         cmocka_unit_test(the_metadata_quorum_counts),
         cmocka_unit_test(it_says_when_healing_waits),
