@@ -16,6 +16,7 @@ cairn_room(cairn_sim_cluster SOURCES ${runs} LIBS cairn_sim_launcher)
 add_executable(cairn-sim cairn_sim.c)
 target_link_libraries(cairn-sim PRIVATE cairn_sim_cluster)
 target_link_options(cairn-sim PRIVATE -Wl,--wrap=group_found) # fleet/fleet_age.c
+target_link_options(cairn-sim PRIVATE -Wl,--wrap=task_when_idle) # fleet/fleet_jobs.c
 
 # sim_test(<name> <labels> <option of run>...). The seeds begin at CAIRN_SIM_SEED, or else at 1.
 # CI's sanitizer build does not repeat the optimised build's runs: it has a fifth as many seeds, and other ones.
@@ -94,9 +95,12 @@ foreach(kind "old;--seconds=12;--extra=--old --light" "old_bank;--extra=--old --
 endforeach()
 sim_test(mix "" --from 39 --seeds 2 --extra=--mix)
 sim_test(mix_readers "" --seeds 2 "--extra=--features bank,readers,standby")
+sim_test(background "" --seeds 3 "--extra=--background --mix")
+sim_long(background 40 "--extra=--background --mix")
 if(CAIRN_SANITIZE)
     sim_long(mix 100 --extra=--mix)
 else()
+    sim_test(every_job "" --seeds 1 --every-job "--extra=--background --features queues,compaction")
     sim_test(full_cleaner_gives_up "" --from 678136372 --seeds 1 "--extra=--features grow,full,once,streams")
     sim_test(full_files_outgrown "" --from 1648150503 --seeds 1 "--extra=--features full,once,streams")
     sim_test(full_limit_lowered "" --from 209467766 --seeds 1 "--extra=--features moves,grow,full,erase")

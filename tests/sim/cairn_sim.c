@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "tests/sim/fleet/fleet_jobs.h"
 #include "tests/sim/fleet/fleet_partial.h"
 #include "tests/sim/mutants/select.h"
 
@@ -23,7 +24,7 @@ static int usage(void)
         "       cairn-sim --seed N --queues faults|outage|libcairn [--trace] [--mutant NAME]\n"
         "       cairn-sim --seed N --partial SCENE|any [--nodes 3..7] [--trace] [--mutant NAME]\n"
         "       cairn-sim --seed N --full [--trace] [--mutant NAME]\n"
-        "       cairn-sim --seed N [--mix] [--features FEATURE,...] [--trace] [--mutant NAME]\n"
+        "       cairn-sim --seed N [--mix] [--features FEATURE,...] [--background] [--trace] [--mutant NAME]\n"
         "       cairn-sim --mutants|--pairs|--checks\n"
         "With --checks, a run also prints how often each check has run.\n"
         "Each FEATURE is also an option, which can be added to any kind of run.\n"
@@ -94,6 +95,7 @@ int main(int argc, char **argv)
     } flags[] = {
         {"--trace", &params.trace},     {"--light", &params.light}, {"--zones", &params.zones},
         {"--members", &params.members}, {"--mix", &draws},          {"--checks", &lists_checks},
+        {"--background", &params.background},
     };
     int rv;
 
@@ -175,6 +177,7 @@ int main(int argc, char **argv)
     SIM_WORLD_COUNTS(X)
 #undef X
     printf("restarts=%u clocks_back=%u\n", r.faults.restarts, r.faults.clocks_back);
+    fleet_jobs_print();
     if (lists_checks) {
         fleet_checks_print(&params);
     }

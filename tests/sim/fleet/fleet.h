@@ -46,6 +46,7 @@ struct fleet_params {
     bool members; /* five nodes come, go and are healed; otherwise drawn from the seed */
     bool zones; /* @nodes in three racks, with the events of fleet_zones.c in place of drawn faults */
     bool mixed; /* the features share one cluster and its topics (fleet_topics.c) */
+    bool background; /* a mix on more nodes, with all background jobs (fleet_background.c) */
 #define FEATURE(name, role, help) bool name;
 #include "tests/sim/fleet/features.def"
     const char *clients; /* of the bank: "old" or "new"; NULL: drawn */

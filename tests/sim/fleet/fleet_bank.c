@@ -2,6 +2,7 @@
  * strike the leaders that the teller's next step needs, and end some steps later. --queues is the same with the clerk.
  */
 #include <string.h>
+#include <sys/param.h>
 
 #include "tests/sim/fleet/fleet_bank.h"
 #include "node/service/consumer/service_group.h"
@@ -261,12 +262,12 @@ static bool is_formed(void *data)
 {
     struct fleet *c = data;
 
-    for (unsigned i = 0; i < NODES; i++) {
+    for (unsigned i = 0; i < c->n; i++) {
         if (c->nodes[i].node == NULL || !service_has_transactions_2(node_service(c->nodes[i].node))) {
             return false;
         }
     }
-    return metadata_fsm_nodes(cluster_metadata(node_cluster(c->nodes[0].node))) == NODES;
+    return metadata_fsm_nodes(cluster_metadata(node_cluster(c->nodes[0].node))) == c->n;
 }
 
 /* If this has failed, the teller's first request creates the usual number. */
@@ -307,19 +308,19 @@ static void draw(struct fleet *c, struct sim_params *sim)
 {
     struct bank *b = &c->bank;
 
-    c->n = NODES;
+    c->n = MAX(NODES, fleet_background_nodes(c));
     sim_rng_init(&c->rng, c->params->seed ^ 0xba4c);
     b->kinds[0] = (enum strike)fleet_draw(c, 0, STRIKES - 1);
     b->kinds[1] = (enum strike)fleet_draw(c, 0, STRIKE_LINK);
     b->percent = c->params->mixed ? 0 : (unsigned)fleet_draw(c, 2, 20);
-    c->config = (struct fleet_settings){.seeds = NODES, .log_file_bytes = 256u << 10, .cache_bytes = 1u << 20};
+    c->config = (struct fleet_settings){.seeds = c->n, .log_file_bytes = 256u << 10, .cache_bytes = 1u << 20};
     c->config.is_short = !c->params->mixed && !c->params->outage;
     fleet_set_shards(c, fleet_choice(c, "shards", 8) == 7 ? 2 : 1);
     c->config.snapshots = (struct group_snapshot_limits){.min_bytes = 2048, .state_percent = 50};
     c->config.snapshots.segment_bytes = 256U << fleet_choice(c, "segment bytes", 5);
     c->config.snapshots.always_merges = fleet_choice(c, "merges", 7) < 4;
     coordinator_config_default(&c->config.groups);
-    c->workload = (struct workload){.n_nodes = NODES, .replication = NODES};
+    c->workload = (struct workload){.n_nodes = c->n, .replication = NODES};
     fleet_draw_racks(c);
 }
 

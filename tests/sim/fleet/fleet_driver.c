@@ -152,7 +152,7 @@ void fleet_features_choose(struct fleet_params *params, bool draws)
         switch_on(params, b);
     }
     unsigned scripts = n[WORKLOAD] + n[SCENE];
-    params->mixed = params->mixed || draws || n[CLIENT] + n[READER] > 0 || scripts > 1 ||
+    params->mixed = params->mixed || draws || params->background || n[CLIENT] + n[READER] > 0 || scripts > 1 ||
                     (scripts == 1 && n[OPERATOR] > 0) || (n[SCENE] == 1 && n[ADDITION] > params->old);
     while (params->mixed) {
         unsigned sum = count_roles(params, n);
@@ -285,7 +285,7 @@ static void print_pairs(const struct fleet *c)
 
 static void run_phase(struct fleet *c, const struct fleet_cluster *cluster, size_t hook)
 {
-    const struct fleet_feature *all[2 + ROWS] = {&cluster->hooks, &fleet_mixed};
+    const struct fleet_feature *all[3 + ROWS] = {&cluster->hooks, &fleet_mixed};
     size_t n = c->params->mixed ? 2 : 1;
     bool goes_up = hook == offsetof(struct fleet_feature, stop) || hook == offsetof(struct fleet_feature, verify);
 
@@ -293,6 +293,9 @@ static void run_phase(struct fleet *c, const struct fleet_cluster *cluster, size
         if (is_on(c->params, i)) {
             all[n++] = rows[i].hooks;
         }
+    }
+    if (c->params->background) {
+        all[n++] = &fleet_background;
     }
     for (size_t i = 0; i < n; i++) {
         const struct fleet_feature *f = all[goes_up ? n - 1 - i : i];

@@ -36,6 +36,9 @@ extern const struct fleet_cluster cluster_random;  /* fleet.c */
 extern const struct fleet_cluster cluster_short;   /* fleet_bank.c */
 extern const struct fleet_cluster cluster_partial; /* fleet_partial.c */
 extern const struct fleet_feature fleet_mixed;     /* fleet_topics.c: what every mix has beside its features */
+/* It has no row, because a new row changes what every seed of --mix draws. */
+extern const struct fleet_feature fleet_background;
+unsigned fleet_background_nodes(const struct fleet *c); /* how many it needs; 0: any number */
 
 void fleet_each_readable_topic(struct fleet *c, void (*visit)(struct fleet *c, const char *topic));
 /* Note which features are active on which partitions now. */

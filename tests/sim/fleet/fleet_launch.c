@@ -40,7 +40,7 @@ static void configure(struct fleet_node *n, struct node_params *p)
     struct cluster_params *cluster = &p->control.cluster;
 
     fleet_disk_stalls(n, false);
-    p->console = c->params->zones; /* automatic rebalancing asks the nodes through it */
+    p->console = c->params->zones || c->params->background; /* the jobs that plan ask the nodes through it */
     p->n_listeners = 2;
     p->listeners[1].protocol = CONN_KAFKA;
     (void)snprintf(p->listeners[1].name, sizeof p->listeners[1].name, "kafka");

@@ -626,6 +626,7 @@ static void draw(struct fleet *c, struct sim_params *sim)
         c->n = params->moves && !params->full ? 4 : 3;
     }
     c->n = MAX(c->n, p->scene->nodes);
+    c->n = MAX(c->n, fleet_background_nodes(c));
     p->first_victim = (unsigned)fleet_draw(c, 0, c->n - 1);
     c->config = (struct fleet_settings){.seeds = c->n, .log_file_bytes = 4u << 20, .cache_bytes = 16u << 20};
     fleet_set_shards(c, (uint32_t)fleet_draw(c, 1, 2));

@@ -8,9 +8,11 @@
 
 #include "node/mirror/mirror_status.h"
 #include "node/service/service_audit.h"
+#include "node/service/task/job.h"
 #include "node/shard/partition/partition_internal.h"
 #include "tests/sim/fleet/drill_cluster.h"
 #include "tests/sim/fleet/fleet_bank.h"
+#include "tests/sim/fleet/fleet_jobs.h"
 #include "tests/sim/oracle/oracle_check.h"
 #include "tests/sim/oracle/oracle_history.h"
 
@@ -132,6 +134,7 @@ static void start(struct fleet *c)
     spec.source_cluster_id = TEXT(uuid_format(&c->oracle->cluster_id, id));
     spec.topics = &(char *){TEXT(".*")};
     spec.n_topics = 1;
+    spec.sync_acls = spec.sync_quotas = c->params->background;
     set.spec = &spec;
     set.time_ms = sim_world_wall_ms(c->world);
     command.kind_case = CAIRN__COMMAND__METADATA_COMMAND__KIND_SET_MIRROR;
@@ -243,6 +246,11 @@ static void check_consumer(struct standby *s, const struct copied_partition *p)
     }
 }
 
+static bool has_watched(void *unused)
+{
+    return fleet_job_has_worked(&mirror_watch_job);
+}
+
 /* Before the source comes to rest, because each of the mirror's reads of group offsets adds an entry to a log there. */
 static void stop(struct fleet *c)
 {
@@ -264,6 +272,9 @@ static void stop(struct fleet *c)
     promote(s);
     for (unsigned i = 0; i < s->n; i++) {
         check_consumer(s, &s->parts[i]);
+    }
+    if (c->params->background) {
+        drill_await(&s->cluster, has_watched, NULL, "the standby has looked for writes to its former source");
     }
     fleet_free(s->cluster.sim);
     free(s);
