@@ -11,7 +11,7 @@ jobs:
       image: buildpack-deps:trixie-scm # Debian 13 with git, without which the checkout has no history
       options: --init --privileged # some tests make network namespaces and loop devices
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v7
         with:
           fetch-depth: 0 # the tests read earlier releases from git
       - run: ./.ci/run
