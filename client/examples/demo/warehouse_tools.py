@@ -22,7 +22,7 @@ def install() -> Path:
     tools.mkdir(parents=True, exist_ok=True)
     steps: dict[str, list[str | Path]] = {
         "MinIO": ["micromamba", "create", "-qy", "--prefix", tools / "minio", "--channel=conda-forge", "minio-server"],
-        "Connect": ["mvn", "-q", "-B", "-f", pom, "dependency:copy-dependencies", f"-DoutputDirectory={tools}/jars"],
+        "Connect": ["mvn", "-q", "-B", "-f", pom, f"-DoutputDirectory={tools}/jars"],
         "Python": [sys.executable, "-m", "venv", tools / "python"],
         "PyIceberg": [tools / "python/bin/pip", "install", "-q", "--disable-pip-version-check", "-r", requirements],
     }
