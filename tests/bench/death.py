@@ -49,7 +49,7 @@ PARTITIONS = 3
 EVERY_S = 0.002
 SETTLE_S = 0.25
 DOWN_S = 2  # the clients also see the node leave the broker list
-FRANZ_GO = "github.com/twmb/franz-go/pkg/kgo@v1.20.0"
+FRANZ_GO = "github.com/twmb/franz-go/pkg/kgo@v1.20.0"  # an old client on purpose: it keeps a failed coordinator
 
 
 class Writer:

@@ -19,7 +19,6 @@ import argparse
 import collections
 import contextlib
 import itertools
-import fcntl
 import json
 import os
 import pathlib
@@ -37,10 +36,10 @@ HERE = os.path.dirname(os.path.abspath(__file__))
 sys.path += [os.path.join(HERE, "..", "integration"), os.path.join(HERE, "..", "interop")]
 
 import cloud_volume  # noqa: E402
+import libraries  # noqa: E402
 import report  # noqa: E402
 import small_load  # noqa: E402
 import tail_causes  # noqa: E402
-from clients import CACHE  # noqa: E402
 from cluster import PAGE, Cluster, TestFailure, check, free_ports  # noqa: E402
 from locksmith import Locksmith  # noqa: E402
 from memory_cgroup import memory_cgroup  # noqa: E402
@@ -135,18 +134,7 @@ def note(text):
 
 def class_path(folder="kafka", version=VERSION):
     """The jars that the pom.xml in @folder names."""
-    for program in ("mvn", "javac"):
-        if shutil.which(program) is None:
-            sys.exit("Kafka and its client need %s: install maven and default-jdk-headless" % program)
-    home = os.path.join(CACHE, "bench-%s-%s" % (folder, version))
-    os.makedirs(CACHE, exist_ok=True)
-    with open(home + ".lock", "w") as lock:
-        fcntl.flock(lock, fcntl.LOCK_EX)  # tests that run in parallel need the same jars
-        if not os.path.isfile(os.path.join(home, "complete")):
-            subprocess.run(["mvn", "-q", "-B", "-f", os.path.join(HERE, folder, "pom.xml"), "-Dkafka.version=" + version,
-                            "dependency:copy-dependencies", "-DoutputDirectory=" + home], check=True, stdout=sys.stderr)
-            open(os.path.join(home, "complete"), "w").close()
-    return os.path.join(home, "*")
+    return os.path.join(libraries.jars(os.path.join(HERE, folder, "pom.xml"), version), "*")
 
 
 def start(stack, command, **options):

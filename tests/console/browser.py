@@ -11,7 +11,7 @@ from selenium.webdriver.common.keys import Keys
 
 from scene import check, wait_until
 
-AXE = "axe-core@4.14.1"
+AXE = "axe-core@4.14.2"
 FLAGS = ("headless", "disable-gpu", "disable-quic", "no-first-run", "disable-background-networking", "disable-component-update",
          "disable-sync", "disable-software-rasterizer", "disable-dev-shm-usage", "no-proxy-server", "host-resolver-rules=MAP evil.test 127.0.0.1")
 

@@ -11,7 +11,7 @@ from pathlib import Path
 
 from scene import check, wait_until
 
-VERSION = "26.5.6"
+VERSION = "26.7.3"
 SECRET = "a~b+c"
 PASSWORD = "keycloak password"
 TOKEN_LIFETIME_S = 10

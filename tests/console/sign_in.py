@@ -15,7 +15,7 @@ from browser import Browser, Keys, npm_package
 from scene import Scene, check, free_ports, same, wait_until
 from selenium.common.exceptions import WebDriverException
 
-PROVIDER = "oidc-provider@8.8.1"  # the last major version that runs on Debian 12's Node.js 18
+PROVIDER = "oidc-provider@9.17.0"
 HERE = Path(__file__).resolve().parent
 # Each node has one user of the manual's setup. What they get for creating the topics dev-N and prod-N:
 USERS = {1: ("viewers", [403, 403]), 2: ("developers", [200, 403]), 3: ("admins", [200, 200])}

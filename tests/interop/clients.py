@@ -9,12 +9,11 @@ import sys
 import threading
 import time
 
+import libraries
 from cluster import TestFailure, check, wait_until
+from libraries import CACHE, PREPARE_LIMIT_S
 
 HERE = os.path.dirname(os.path.abspath(__file__))
-CACHE = os.environ.get("CAIRN_INTEROP_CACHE") or os.path.join(
-    os.environ.get("XDG_CACHE_HOME") or os.path.expanduser("~/.cache"), "cairn-interop")
-PREPARE_LIMIT_S = 900
 WAIT_LIMIT_S = 120  # long enough for a busy machine; after this time the test fails
 END_LIMIT_S = 150   # a producer waits for the answers to its records
 
@@ -75,14 +74,11 @@ class Confluent(Python):
 class Confluent2(Client):
     name = "confluent-kafka-2"
     transactions = new_groups = True
-    home = os.path.join(CACHE, "confluent-2")
+    requirement = "confluent-kafka[avro,json,protobuf]==2.17.*"
+    home = libraries.python_folder(requirement)
 
     def prepare(self):
-        if not os.path.isdir(os.path.join(self.home, "confluent_kafka")):
-            problem = _run([sys.executable, "-m", "pip", "install", "--quiet", "--only-binary", ":all:", "--target", self.home,
-                            "confluent-kafka[avro,json,protobuf]==2.16.*"])
-            if problem:
-                raise TestFailure("pip cannot install it: " + problem)
+        libraries.python_packages(self.requirement)
 
     def command(self):
         return [sys.executable, os.path.join(HERE, "programs/confluent.py")]
@@ -141,29 +137,20 @@ class Java(Client):
         self.home = os.path.join(CACHE, "java-" + version)
 
     def prepare(self):
-        for program in ("mvn", "javac", "java"):
-            if not shutil.which(program):
-                raise TestFailure("%s is missing (deploy/install-deps --tests)" % program)
-        jars = os.path.join(self.home, "lib")
-        if not os.path.isfile(os.path.join(self.home, "complete")):
-            problem = _run(["mvn", "-q", "-B", "-f", os.path.join(HERE, "programs/java/pom.xml"), "-Dkafka.version=" + self.version,
-                            "dependency:copy-dependencies", "-DoutputDirectory=" + jars])
-            if problem:
-                raise TestFailure("Maven cannot fetch kafka-clients %s: %s" % (self.version, problem))
-            open(os.path.join(self.home, "complete"), "w").close()
+        self.jars = libraries.jars(os.path.join(HERE, "programs/java/pom.xml"), self.version)
         os.makedirs(os.path.join(self.home, "classes"), exist_ok=True)
-        problem = _run(["javac", "-cp", jars + "/*", "-d", os.path.join(self.home, "classes"),
+        problem = _run(["javac", "-cp", self.jars + "/*", "-d", os.path.join(self.home, "classes"),
                         os.path.join(HERE, "programs/java/Client.java")])
         check(problem is None, "programs/java/Client.java does not compile: %s" % problem)
 
     def command(self):
         return ["java", "-Xmx192m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-cp",
-                "%s/classes:%s/lib/*" % (self.home, self.home), "Client"]
+                "%s/classes:%s/*" % (self.home, self.jars), "Client"]
 
 
 ALL = [Confluent("confluent-kafka-python", "confluent.py", "confluent_kafka"), Confluent2(),
        KafkaPython("kafka-python", "kafka_python.py", "kafka"),
-       Kcat("kcat", "kcat.py", ""), KafkaJs(), Java("3.9.1"), Java("4.1.0")]
+       Kcat("kcat", "kcat.py", ""), KafkaJs(), Java("3.9.1"), Java("4.4.0")]
 
 
 class Program:

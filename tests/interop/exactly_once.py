@@ -20,11 +20,11 @@ import urllib.request
 HERE = os.path.dirname(os.path.abspath(__file__))
 sys.path[:0] = [HERE, os.path.join(HERE, "../integration")]
 
-from clients import CACHE  # noqa: E402
+import libraries  # noqa: E402
 from cluster import Cluster, TestFailure, check, free_ports, say, wait_until  # noqa: E402
 
 PROGRAMS = os.path.join(HERE, "programs", "exactly_once")
-FRANZ_GO = "github.com/twmb/franz-go@v1.22.4"
+FRANZ_GO = "github.com/twmb/franz-go@v1.22.6"
 LIMIT_S = 300
 PIECE = 50  # records
 
@@ -34,10 +34,7 @@ class Java:
 
     def __init__(self, *arguments, stdout=None):
         self.stdout = stdout
-        jars = os.path.join(CACHE, "exactly-once")
-        if not os.path.isdir(jars):
-            subprocess.run(["mvn", "-q", "-B", "-f", os.path.join(PROGRAMS, "pom.xml"), "dependency:copy-dependencies",
-                            "-DoutputDirectory=" + jars], check=True)
+        jars = libraries.jars(os.path.join(PROGRAMS, "pom.xml"))
         self.command = ["java", "-Xmx384m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1",
                         "-Dorg.slf4j.simpleLogger.defaultLogLevel=error", "-cp", jars + "/*", *arguments]
 

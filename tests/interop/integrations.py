@@ -16,26 +16,22 @@ sys.path += [str(HERE.parent), str(HERE.parent / "integration")]
 from cairntest import Cairn, Cluster, check, say, wait_until
 
 # isort: split
-from clients import CACHE, PREPARE_LIMIT_S, WAIT_LIMIT_S
+from clients import WAIT_LIMIT_S
+from libraries import CACHE, PREPARE_LIMIT_S, python_packages
 
 RECORDS = 60
 
 
 def python_with(package):
-    home = Path(CACHE, package)
-    if not (home / "complete").exists():
-        pip = [sys.executable, "-m", "pip", "install", "--quiet", "--no-compile", "--only-binary", ":all:"]
-        subprocess.run([*pip, "--upgrade", "--target", home, package], check=True, timeout=PREPARE_LIMIT_S)
-        (home / "complete").touch()
-    return ["env", f"PYTHONPATH={home}", sys.executable]
+    return ["env", f"PYTHONPATH={python_packages(package)}", sys.executable]
 
 
 def aiokafka(servers, _directory):
-    return [*python_with("aiokafka==0.14.0"), HERE / "programs/copy_aiokafka.py", servers, "aiokafka"]
+    return [*python_with("aiokafka==0.15.0"), HERE / "programs/copy_aiokafka.py", servers, "aiokafka"]
 
 
 def clickhouse(servers, directory):
-    return [*python_with("chdb-core==26.9.0"), HERE / "programs/copy_clickhouse.py", servers, "clickhouse", directory]
+    return [*python_with("chdb-core==26.12.0"), HERE / "programs/copy_clickhouse.py", servers, "clickhouse", directory]
 
 
 def otelcol(servers, _directory):

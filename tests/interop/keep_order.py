@@ -20,13 +20,14 @@ from pathlib import Path
 sys.path[:0] = [str(Path(__file__).resolve().parents[1] / folder) for folder in (".", "integration")]
 
 import clients
+import libraries
 from cairntest import Cairn, check, say, wait_until
 from exactly_once import FRANZ_GO, LIMIT_S, main
 from offsets_topic import SARAMA
 
 PROGRAMS = Path(__file__).resolve().parent / "programs/keep_order"
 KAFKA_GO = "github.com/segmentio/kafka-go@v0.4.51"
-KAFKA_PYTHON = "3.0.12"
+KAFKA_PYTHON = "kafka-python==3.0.13"
 KEYS = 100
 RECORDS_PER_S = 50  # of each producer
 WAIT = "20s"
@@ -257,12 +258,8 @@ def debians_kafka_python(cluster, _folder):
 
 
 def kafka_python(cluster, _folder):
-    home = Path(clients.CACHE, "kafka-python-" + KAFKA_PYTHON)
-    if not (home / "kafka").is_dir():
-        install = [sys.executable, "-m", "pip", "install", "--quiet", "--target", home]
-        subprocess.run([*install, "kafka-python==" + KAFKA_PYTHON], check=True)
     command = [sys.executable, PROGRAMS / "producer.py", "kafka-python", cluster.kafka_bootstrap()]
-    return command, {"PYTHONPATH": str(home)}
+    return command, {"PYTHONPATH": libraries.python_packages(KAFKA_PYTHON)}
 
 
 def kafkajs(cluster, _folder):
@@ -273,7 +270,7 @@ def kafkajs(cluster, _folder):
 def in_java(cluster, folder):
     client = clients.Java("4.4.0")
     client.prepare()
-    path = f"{folder}:{client.home}/lib/*"
+    path = f"{folder}:{client.jars}/*"
     subprocess.run(["javac", "-cp", path, "-d", folder, PROGRAMS / "Producer.java"], check=True)
     return ["java", "-Xmx192m", "-XX:TieredStopAtLevel=1", "-cp", path, "Producer", cluster.kafka_bootstrap()], {}
 

@@ -23,7 +23,7 @@ from exactly_once import FRANZ_GO, HERE, cairn, main
 from reassign import fetch
 
 LIMIT_S = 120
-SARAMA = "github.com/IBM/sarama@v1.62.0"
+SARAMA = "github.com/IBM/sarama@v1.63.0"
 FORMATTERS = "org.apache.kafka.tools.consumer."
 
 

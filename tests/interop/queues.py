@@ -44,7 +44,7 @@ def java(folder, *sources):
     client = clients.Java("4.4.0")
     if not os.path.exists(client.home + "/complete"):
         client.prepare()
-    path = "%s:%s/lib/*" % (folder, client.home)
+    path = "%s:%s/*" % (folder, client.jars)
     subprocess.run(["javac", "-J-XX:TieredStopAtLevel=1", "-cp", path, "-d", folder, *sources], check=True, cwd=folder)
     return client.command()[:-2] + [path, "-ea"]
 

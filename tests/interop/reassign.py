@@ -9,19 +9,14 @@ import sys
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "integration"))
 
 from balance import places, states, wait_state  # noqa: E402
-from clients import CACHE, HERE, _run  # noqa: E402
+import libraries  # noqa: E402
+from clients import HERE  # noqa: E402
 from cluster import Cluster, check, say  # noqa: E402
 from operating import Operator  # noqa: E402
 
 
 def fetch(version):
-    home = os.path.join(CACHE, "tools-" + version)
-    if not os.path.isfile(os.path.join(home, "complete")):
-        problem = _run(["mvn", "-q", "-B", "-f", os.path.join(HERE, "programs/tools/pom.xml"), "-Dkafka.version=" + version,
-                        "dependency:copy-dependencies", "-DoutputDirectory=" + home])
-        check(problem is None, "Maven cannot fetch kafka-tools %s: %s" % (version, problem))
-        open(os.path.join(home, "complete"), "w").close()
-    return home
+    return libraries.jars(os.path.join(HERE, "programs/tools/pom.xml"), version)
 
 
 def scenario(cluster, operator, jars):
@@ -59,7 +54,7 @@ def scenario(cluster, operator, jars):
 def main():
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--build-dir", default="build/release", type=os.path.abspath)
-    parser.add_argument("--version", default="4.1.0", help="of Kafka")
+    parser.add_argument("--version", default="4.4.0", help="of Kafka")
     args = parser.parse_args()
     jars = fetch(args.version)
     with Cluster(os.path.join(args.build_dir, "node", "cairnd")) as cluster:

@@ -14,7 +14,7 @@ sys.path.append(str(Path(__file__).resolve().parents[1] / "console"))
 from scene import Scene, b64, same, say, wait_until
 
 # isort: split
-from clients import CACHE, PREPARE_LIMIT_S
+from libraries import CACHE, PREPARE_LIMIT_S
 
 HOME = Path(CACHE) / "rest_proxy"
 PROGRAM = Path(__file__).parent / "programs/rest_proxy/client.js"

@@ -13,7 +13,8 @@ import sys
 HERE = os.path.dirname(os.path.abspath(__file__))
 sys.path[:0] = [HERE, os.path.join(HERE, "../integration")]
 
-from clients import ALL, CACHE  # noqa: E402
+import libraries  # noqa: E402
+from clients import ALL  # noqa: E402
 from cluster import check, say  # noqa: E402
 from locked import PASSWORD, Issuer, Locked  # noqa: E402
 
@@ -63,10 +64,7 @@ def libcairn(cluster):
 
 
 def jvm(cluster):
-    jars = os.path.join(CACHE, "tools")
-    if not os.path.isdir(jars):
-        run(cluster, ["mvn", "-q", "-B", "-f", os.path.join(PROGRAMS, "pom.xml"), "dependency:copy-dependencies",
-                      "-DoutputDirectory=" + jars])
+    jars = libraries.jars(os.path.join(PROGRAMS, "pom.xml"))
     return ["java", "-Xmx256m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-cp", jars + "/*"]
 
 
@@ -76,7 +74,7 @@ def java(cluster):
 
 def franz_go(cluster):
     shutil.copy(os.path.join(PROGRAMS, "login.go"), cluster.dir)
-    for step in "mod init login", "get github.com/twmb/franz-go/pkg/kgo@v1.22.4", "build -mod=mod login.go":
+    for step in "mod init login", "get github.com/twmb/franz-go/pkg/kgo@v1.22.6", "build -mod=mod login.go":
         run(cluster, ["go", *step.split()])
     each_mechanism(cluster, ["./login"])
 

@@ -11,6 +11,7 @@ import sys
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 sys.path.append(str(ROOT / "tests/integration"))
 
+import libraries
 from cluster import check
 from exactly_once import cairn, main
 from queues import Members, must
@@ -27,9 +28,8 @@ def blocks(language):
 def build(folder):
     source = pathlib.Path(folder, "Payments.java")
     source.write_text((PROGRAM / "Payments.java.in").read_text().replace("// PAGE", blocks("java")))
-    fetch = ["mvn", "-q", "-B", "-f", PROGRAM / "pom.xml", "dependency:copy-dependencies"]
-    subprocess.run([*fetch, f"-DoutputDirectory={folder}/lib"], check=True)
-    path = f"{folder}:{folder}/lib/*"
+    jars = libraries.jars(PROGRAM / "pom.xml")
+    path = f"{folder}:{jars}/*"
     subprocess.run(["javac", "-J-XX:TieredStopAtLevel=1", "-cp", path, source], check=True)
     return ["java", "-Xmx192m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-cp", path, "Payments"]
 

@@ -18,10 +18,10 @@ from pathlib import Path
 HERE = Path(__file__).resolve().parent
 sys.path += [str(HERE.parent / name) for name in (".", "integration", "bench", "differential")]
 
+import libraries  # noqa: E402
 import servers  # noqa: E402
 import versus  # noqa: E402
 from cairntest import Cluster, check, say, wait_until  # noqa: E402
-from clients import CACHE  # noqa: E402
 from kafka_tools import VERSION, Tools  # noqa: E402
 from reassign import fetch  # noqa: E402
 
@@ -32,11 +32,7 @@ STEPS = 7
 
 
 def compile_program(folder):
-    jars = Path(CACHE, "streams-" + VERSION)
-    if not (jars / "complete").exists():
-        options = [f"-Dkafka.version={VERSION}", "dependency:copy-dependencies", f"-DoutputDirectory={jars}"]
-        subprocess.run(["mvn", "-q", "-B", "-f", PROGRAM / "pom.xml", *options], check=True)
-        (jars / "complete").touch()
+    jars = libraries.jars(PROGRAM / "pom.xml", VERSION)
     subprocess.run(["javac", "-cp", f"{jars}/*", "-d", folder, PROGRAM / "Shop.java"], check=True)
     return f"{jars}/*:{folder}"
 

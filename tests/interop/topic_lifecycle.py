@@ -216,7 +216,7 @@ def prepare_java(version):
     java = Java(version)
     java.prepare()
     source = HERE / "programs/lifecycle/Lifecycle.java"
-    subprocess.run(["javac", "-cp", f"{java.home}/lib/*", "-d", f"{java.home}/classes", source], check=True)
+    subprocess.run(["javac", "-cp", f"{java.jars}/*", "-d", f"{java.home}/classes", source], check=True)
     return java
 
 

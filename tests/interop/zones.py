@@ -11,13 +11,14 @@ import urllib.request
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "integration"))
 
-from clients import CACHE, HERE, WAIT_LIMIT_S, Client, Confluent2, Java, Program, _run
+from clients import HERE, WAIT_LIMIT_S, Client, Confluent2, Java, Program, _run
 from cluster import Cluster, check, free_ports, say, wait_until
+from libraries import CACHE
 from operating import Operator
 from relay import Relay
 
 PROGRAMS = os.path.join(HERE, "programs", "zones")
-FRANZ_GO = "github.com/twmb/franz-go/pkg/kgo@v1.22.4"
+FRANZ_GO = "github.com/twmb/franz-go/pkg/kgo@v1.22.6"
 TOPIC = "zones"
 PARTITIONS = 6  # that the command "transfer" writes to
 RACKS = {1: "a", 2: "b", 3: "c", 4: "c"}
@@ -52,7 +53,7 @@ class FranzGo(Client):
         return [os.path.join(self.home, "consumer")]
 
 
-CLIENTS = {client.name: client for client in (Librdkafka(), JavaConsumer("3.9.1"), JavaConsumer("4.1.0"), FranzGo())}
+CLIENTS = {client.name: client for client in (Librdkafka(), JavaConsumer("3.9.1"), JavaConsumer("4.4.0"), FranzGo())}
 
 
 class Scene:

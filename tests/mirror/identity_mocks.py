@@ -4,7 +4,6 @@ botocore checks the signatures."""
 import base64
 import contextlib
 import datetime
-import fcntl
 import http.server
 import importlib
 import json
@@ -13,17 +12,16 @@ import socket
 import socketserver
 import ssl
 import struct
-import subprocess
 import sys
 import threading
 import time
 import urllib.parse
 
-from clients import CACHE
+import libraries
 from cluster import check
 from locked import openssl
 
-BOTOCORE = os.path.join(CACHE, "botocore-1.43")
+BOTOCORE = "botocore==1.45.*"
 CLIENT, SECRET = "mirror-client", "s3cr3t+/=&~"
 KEYS = {
     "NODE": ("node-secret", "node-token"),
@@ -93,15 +91,7 @@ class TokenEndpoint(Server):
 
 
 def install_botocore():
-    os.makedirs(CACHE, exist_ok=True)
-    with open(BOTOCORE + ".lock", "w") as lock:
-        fcntl.flock(lock, fcntl.LOCK_EX)  # Tests that need it run at the same time.
-        if not os.path.isdir(BOTOCORE):
-            partial = "%s.%d" % (BOTOCORE, os.getpid())
-            install = [sys.executable, "-m", "pip", "install", "-q", "-t", partial, "botocore==1.43.*"]
-            subprocess.run(install, check=True)
-            os.rename(partial, BOTOCORE)
-    sys.path.insert(0, BOTOCORE)
+    sys.path.insert(0, libraries.python_packages(BOTOCORE))
     importlib.import_module("botocore.credentials")
 
 

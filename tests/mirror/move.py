@@ -17,8 +17,9 @@ from kafka_source import TESTS, KafkaSource
 sys.path.append(str(TESTS / "interop"))
 
 # isort: split
+import libraries
 import versus
-from clients import CACHE, Confluent2
+from clients import Confluent2
 from cluster import Deadline, TestFailure, check, say, wait_until
 from mirrors import Target
 
@@ -65,9 +66,7 @@ def read_topic(bootstrap, topic, count):
 
 class Applications:
     def __init__(self, target):
-        jars = os.path.join(CACHE, "mirror-move-" + versus.VERSION)
-        maven = ["mvn", "-q", "-B", "-f", TESTS / "mirror/pom.xml", "-Dkafka.version=" + versus.VERSION]
-        subprocess.run([*maven, "dependency:copy-dependencies", "-DoutputDirectory=" + jars], check=True)
+        jars = libraries.jars(TESTS / "mirror/pom.xml", versus.VERSION)
         command = ["java", "-Xmx512m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-cp", jars + "/*"]
         self.java = target.spawn([*command, TESTS / "mirror/Move.java"], stdin=subprocess.PIPE, stdout=subprocess.PIPE)
         self.dir = target.cluster.dir

@@ -21,7 +21,7 @@ KEY_ID, SECRET = "cairn-test", "not/a+real-secret"
 BUCKET = "backups"
 KMS_KEY = "cairn-key"
 ACCOUNT, ACCOUNT_KEY = "cairntest", base64.b64encode(b"not a real key".ljust(64)).decode()
-AZURITE = "azurite@3.37.0"
+AZURITE = "azurite@3.38.0"
 TOOLS = Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache") / "cairn-s3"
 
 

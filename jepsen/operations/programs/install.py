@@ -26,7 +26,7 @@ def librdkafka(_folder: Path) -> list[str]:
 def java(folder: Path) -> list[str]:
     client = clients.Java("4.4.0")
     client.prepare()
-    path = f"{folder}:{client.home}/lib/*"
+    path = f"{folder}:{client.jars}/*"
     subprocess.run(["javac", "-J-XX:TieredStopAtLevel=1", "-cp", path, "-d", folder, HERE / "Clients.java"], check=True)
     return [
         "java",
@@ -42,7 +42,7 @@ def java(folder: Path) -> list[str]:
 
 def franz_go(folder: Path) -> list[str]:
     shutil.copy(HERE / "franz.go", folder)
-    (folder / "go.mod").write_text("module franz\n")
+    (folder / "go.mod").write_text("module franz\n\ngo 1.27\n")
     for step in "get " + FRANZ_GO, "build -mod=mod -buildvcs=false":
         subprocess.run(["go", *step.split()], cwd=folder, check=True)
     return [str(folder / "franz")]

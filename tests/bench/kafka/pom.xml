@@ -1,8 +1,7 @@
 <project xmlns="http://maven.apache.org/POM/4.0.0">
   <modelVersion>4.0.0</modelVersion>
-  <groupId>io.cairn</groupId>
+  <parent><groupId>io.cairn</groupId><artifactId>tests</artifactId><version>1</version><relativePath>../..</relativePath></parent>
   <artifactId>bench-kafka</artifactId>
-  <version>1</version>
   <dependencies>
     <dependency>
       <groupId>org.apache.kafka</groupId>

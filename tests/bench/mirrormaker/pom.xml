@@ -1,11 +1,9 @@
 <project xmlns="http://maven.apache.org/POM/4.0.0">
   <modelVersion>4.0.0</modelVersion>
-  <groupId>io.cairn</groupId>
+  <parent><groupId>io.cairn</groupId><artifactId>tests</artifactId><version>1</version><relativePath>../..</relativePath></parent>
   <artifactId>bench-mirrormaker</artifactId>
-  <version>1</version>
   <properties>
-    <!-- The newest connect-mirror that Maven could fetch; the source broker is 4.4.0. -->
-    <mirrormaker.version>4.3.2</mirrormaker.version>
+    <mirrormaker.version>4.4.0</mirrormaker.version>
   </properties>
   <dependencies>
     <dependency>
@@ -21,7 +19,12 @@
     <dependency>
       <groupId>org.slf4j</groupId>
       <artifactId>slf4j-simple</artifactId>
-      <version>1.7.36</version>
+      <version>${slf4j.version}</version>
+    </dependency>
+    <dependency>
+      <groupId>org.slf4j</groupId>
+      <artifactId>slf4j-api</artifactId>
+      <version>${slf4j.version}</version>
     </dependency>
   </dependencies>
 </project>

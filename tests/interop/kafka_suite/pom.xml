@@ -1,8 +1,7 @@
 <project xmlns="http://maven.apache.org/POM/4.0.0">
   <modelVersion>4.0.0</modelVersion>
-  <groupId>io.cairn</groupId>
+  <parent><groupId>io.cairn</groupId><artifactId>tests</artifactId><version>1</version><relativePath>../..</relativePath></parent>
   <artifactId>kafka-suite</artifactId>
-  <version>1</version>
   <properties><k>org.apache.kafka</k><v>4.4.0</v></properties>
   <dependencies>
     <dependency><groupId>${k}</groupId><artifactId>kafka_2.13</artifactId><version>${v}</version></dependency>
@@ -20,11 +19,13 @@
     <dependency><groupId>${k}</groupId><artifactId>kafka-server-common</artifactId><version>${v}</version><classifier>test-fixtures</classifier></dependency>
     <dependency><groupId>${k}</groupId><artifactId>kafka-storage</artifactId><version>${v}</version><classifier>test-fixtures</classifier></dependency>
     <dependency><groupId>${k}</groupId><artifactId>kafka-streams</artifactId><version>${v}</version><classifier>test-fixtures</classifier></dependency>
-    <dependency><groupId>org.mockito</groupId><artifactId>mockito-core</artifactId><version>5.20.0</version></dependency>
-    <dependency><groupId>org.bouncycastle</groupId><artifactId>bcpkix-jdk18on</artifactId><version>1.80</version></dependency>
-    <dependency><groupId>org.ow2.asm</groupId><artifactId>asm-commons</artifactId><version>9.8</version></dependency>
+    <dependency><groupId>org.mockito</groupId><artifactId>mockito-core</artifactId><version>5.25.0</version></dependency>
+    <dependency><groupId>org.bouncycastle</groupId><artifactId>bcpkix-jdk18on</artifactId><version>1.87</version></dependency>
+    <dependency><groupId>org.ow2.asm</groupId><artifactId>asm-commons</artifactId><version>9.11.1</version></dependency>
     <dependency><groupId>junit</groupId><artifactId>junit</artifactId><version>4.13.2</version></dependency>
-    <dependency><groupId>no.nav.security</groupId><artifactId>mock-oauth2-server</artifactId><version>2.2.1</version>
+    <dependency><groupId>no.nav.security</groupId><artifactId>mock-oauth2-server</artifactId><version>6.0.2</version>
       <exclusions><exclusion><groupId>ch.qos.logback</groupId><artifactId>*</artifactId></exclusion></exclusions></dependency>
+    <!-- That server needs a newer version than Kafka brings. -->
+    <dependency><groupId>com.fasterxml.jackson.core</groupId><artifactId>jackson-annotations</artifactId><version>2.23</version></dependency>
   </dependencies>
 </project>

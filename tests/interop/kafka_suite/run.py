@@ -19,12 +19,12 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 HERE = Path(__file__).resolve().parent
-sys.path[:0] = str(HERE.parents[1]), str(HERE.parents[1] / "integration")
+sys.path[:0] = str(HERE.parents[1]), str(HERE.parents[1] / "integration"), str(HERE.parent)
 
+import libraries  # noqa: E402
 from cairntest import check, cluster, say  # noqa: E402
 from locksmith import own_network  # noqa: E402
 
-CACHE = os.environ.get("CAIRN_INTEROP_CACHE") or Path.home() / ".cache/cairn-interop"
 PAGE = HERE.parents[2] / "deploy/site/reference/kafka-compatibility.md"
 NOT_RUN = "are not run"  # not even with --listed
 LIMIT_S = 900  # for all cases of one test
@@ -39,11 +39,7 @@ def digest(*files):
 
 def prepare(build):
     """Fetches the jars and builds the adapter, unless that has been done. Returns the JVM's command and the tests."""
-    jars = Path(CACHE, "kafka-suite-" + digest(HERE / "pom.xml"))
-    if not (jars / "complete").exists():
-        maven = ["mvn", "-q", "-B", "-f", HERE / "pom.xml", "dependency:copy-dependencies"]
-        subprocess.run([*maven, f"-DoutputDirectory={jars}"], check=True)
-        (jars / "complete").touch()
+    jars = Path(libraries.jars(HERE / "pom.xml"))
     sources = sorted(HERE.glob("*.java"))
     home = build / "kafka-suite" / digest(HERE / "pom.xml", *sources)
     java = [*JAVA, "-cp", f"{home}/adapter.jar:{jars}/*", f"-Dcairn.build={build}"]

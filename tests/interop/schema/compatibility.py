@@ -13,13 +13,9 @@ import sys
 HERE = os.path.dirname(os.path.abspath(__file__))
 sys.path += [os.path.join(HERE, ".."), os.path.join(HERE, "../../integration")]
 
-import clients  # noqa: E402
+import libraries  # noqa: E402
 
-HOME = os.path.join(clients.CACHE, "schema-judges")
-if not os.path.isdir(os.path.join(HOME, "jsonschema")):
-    PACKAGES = ["jsonschema==4.26.*", "fastavro==1.14.*", "protobuf==6.33.*"]
-    subprocess.run([sys.executable, "-m", "pip", "install", "-q", "--target", HOME, *PACKAGES], check=True)
-sys.path.insert(0, HOME)
+sys.path.insert(0, libraries.python_packages("jsonschema==4.26.*", "fastavro==1.16.*", "protobuf==7.37.*"))
 
 import judge_avro  # noqa: E402
 import judge_json  # noqa: E402

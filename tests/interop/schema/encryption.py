@@ -29,17 +29,14 @@ HERE = os.path.dirname(os.path.abspath(__file__))
 sys.path[:0] = [os.path.join(HERE, ".."), os.path.join(HERE, "../../integration")]
 
 import clients  # noqa: E402
+import libraries  # noqa: E402
 from cluster import check, newest_version, say, wait_until  # noqa: E402
 from locksmith import Locksmith  # noqa: E402
 from mirror_sync import call, registry_url  # noqa: E402
 from mirrors import LIMIT_S, same  # noqa: E402
 
-HOME = os.path.join(clients.CACHE, "confluent-2-rules")
-if not os.path.isdir(os.path.join(HOME, "tink")):
-    # The extra "rules" would also bring the SDKs of three clouds.
-    PACKAGES = ["confluent-kafka[avro,json,protobuf]==2.16.*", "hkdf==0.0.3", "tink"]
-    subprocess.run([sys.executable, "-m", "pip", "install", "-q", "--target", HOME, *PACKAGES], check=True)
-sys.path.insert(0, HOME)
+# The extra "rules" would also bring the SDKs of three clouds.
+sys.path.insert(0, libraries.python_packages(clients.Confluent2.requirement, "hkdf==0.0.3", "tink==1.16.*"))
 
 from confluent_kafka import Consumer, Producer, TopicPartition  # noqa: E402
 from confluent_kafka.schema_registry import SchemaRegistryClient, avro, json_schema, protobuf  # noqa: E402

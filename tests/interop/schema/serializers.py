@@ -22,17 +22,18 @@ HERE = os.path.dirname(os.path.abspath(__file__))
 sys.path[:0] = [os.path.join(HERE, ".."), os.path.join(HERE, "../../integration")]
 
 import clients  # noqa: E402
+import libraries  # noqa: E402
 import schemas  # noqa: E402
 from cluster import check, say, wait_until  # noqa: E402
 from operating import Operator  # noqa: E402
 
-HOME = os.path.join(clients.CACHE, "serializers")
 SCHEMAS = {"AVRO": '{"type":"record","name":"%s","fields":[{"name":"item","type":"string"}]}',
            "PROTOBUF": 'syntax = "proto3"; message %s { string item = 1; }',
            "JSON": '{"title":"%s","type":"object","properties":{"item":{"type":"string"}}}'}
 NPM = ["npm install --silent --no-audit --no-fund --ignore-scripts"]
-MAVEN = ["mvn -q -B dependency:copy -DoutputDirectory=jar -Dartifact=" + artifact
-         for artifact in ("org.apache.flink:flink-sql-avro-confluent-registry:1.20.0", "org.slf4j:slf4j-api:1.7.36")]
+JARS = "org.apache.flink:flink-sql-avro-confluent-registry:2.3.0", "org.slf4j:slf4j-api:2.0.20"
+MAVEN = ["mvn -q -B dependency:copy -DoutputDirectory=jar -Dartifact=" + artifact for artifact in JARS]
+HOME = libraries.folder_for("serializers", JARS)
 CLIENTS = {  # how it is installed, how it runs, its formats
     "python": ([], sys.executable + " confluent.py", SCHEMAS),
     "node": (NPM, "node clients.js confluent", SCHEMAS),

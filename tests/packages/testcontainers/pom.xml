@@ -1,8 +1,7 @@
 <project>
   <modelVersion>4.0.0</modelVersion>
-  <groupId>cairn</groupId>
+  <parent><groupId>io.cairn</groupId><artifactId>tests</artifactId><version>1</version><relativePath>../..</relativePath></parent>
   <artifactId>testcontainers-example</artifactId>
-  <version>1</version>
   <dependencies>
     <dependency>
       <groupId>org.testcontainers</groupId>

@@ -1,13 +1,12 @@
 <project xmlns="http://maven.apache.org/POM/4.0.0">
   <modelVersion>4.0.0</modelVersion>
-  <groupId>io.cairn</groupId>
+  <parent><groupId>io.cairn</groupId><artifactId>tests</artifactId><version>1</version><relativePath>../../..</relativePath></parent>
   <artifactId>interop-spring</artifactId>
-  <version>1</version>
   <dependencies>
     <dependency>
       <groupId>org.springframework.kafka</groupId>
       <artifactId>spring-kafka</artifactId>
-      <version>3.3.10</version>
+      <version>4.2.1</version>
     </dependency>
   </dependencies>
 </project>

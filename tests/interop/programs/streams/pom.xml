@@ -1,8 +1,7 @@
 <project xmlns="http://maven.apache.org/POM/4.0.0">
   <modelVersion>4.0.0</modelVersion>
-  <groupId>io.cairn</groupId>
+  <parent><groupId>io.cairn</groupId><artifactId>tests</artifactId><version>1</version><relativePath>../../..</relativePath></parent>
   <artifactId>interop-streams</artifactId>
-  <version>1</version>
   <dependencies>
     <dependency>
       <groupId>org.apache.kafka</groupId>
@@ -12,7 +11,12 @@
     <dependency>
       <groupId>org.slf4j</groupId>
       <artifactId>slf4j-simple</artifactId>
-      <version>1.7.36</version>
+      <version>${slf4j.version}</version>
+    </dependency>
+    <dependency>
+      <groupId>org.slf4j</groupId>
+      <artifactId>slf4j-api</artifactId>
+      <version>${slf4j.version}</version>
     </dependency>
   </dependencies>
 </project>
