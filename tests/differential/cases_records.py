@@ -153,6 +153,22 @@ def sizes(s):
 
 
 @scenario
+def used_sequence_numbers(s):
+    s.create_topic("reused")
+    producer = s.ask("idempotent", "InitProducerId", transactional_id=None)["producer_id"]
+
+    def send(title, sequence, count):
+        records = batch(*[b"v"] * count, producer=(producer, 0, sequence))
+        s.ask(title, "Produce", 12, **produce("reused", records))
+
+    for number in range(7):
+        send(f"batch {number}", 3 * number, 3)
+    send("older than the last five", 0, 3)
+    send("inside a batch", 19, 1)
+    send("across two batches", 15, 6)
+
+
+@scenario
 def idempotence(s):
     s.create_topic("once")
     producer = s.ask("idempotent", "InitProducerId", rights=True, transactional_id=None)["producer_id"]

@@ -104,6 +104,7 @@ static void batch_failed(struct producer *p, struct batch *b, int err, bool hint
     b->state = BATCH_QUEUED;
     pp->on_wire--;
     switch (err) {
+    case ERR_DUPLICATE_SEQUENCE: /* from nodes up to 0.8.0; it does not prove that this batch was written */
     case ERR_OUT_OF_ORDER_SEQUENCE:
         if (b->sent_first) { /* and this is not because of an earlier batch: the partition has forgotten the producer */
             pp->reset_wanted = true;
@@ -155,10 +156,10 @@ static void batch_answer(struct producer *p, struct producer_entry *e, const str
     if (b->told || b->state == BATCH_DONE) {
         return;
     }
-    if (a->err == 0 || a->err == ERR_DUPLICATE_SEQUENCE) { /* an acknowledgement counts, however late it is */
+    if (a->err == 0) { /* an acknowledgement counts, however late it is */
         pp->attempts = 0;
         remember_failure(pp, 0, NULL);
-        producer_end(p, b, 0, a->err == 0 ? a->base_offset : -1);
+        producer_end(p, b, 0, a->base_offset);
         return;
     }
     if (!current) {

@@ -76,7 +76,7 @@ enum partition_verdict {
     /* the producer itself left a gap in its sequence, or began a new epoch with a sequence number above 0 */
     PARTITION_OUT_OF_ORDER,
     PARTITION_FENCED,       /* the batch has an older epoch than the producer's newest one */
-    PARTITION_DUPLICATE_OLD /* committed before the remembered batches; its offset is forgotten */
+    PARTITION_SEQUENCE_USED /* not new, but equal to no remembered batch: it may or may not have been written */
 };
 
 /* Judge a validated batch against the applied and in-flight state, and against the remembered refusals. Changes

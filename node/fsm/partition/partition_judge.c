@@ -65,15 +65,13 @@ enum partition_verdict partition_fsm_judge(const struct partition_fsm *p, const 
         return PARTITION_APPEND;
     case PRODUCER_DUPLICATE:
         return *base_offset < p->high_watermark ? PARTITION_DUPLICATE : PARTITION_DUPLICATE_INFLIGHT;
-    case PRODUCER_DUPLICATE_OLD:
-        return PARTITION_DUPLICATE_OLD;
+    case PRODUCER_SEQUENCE_USED:
+        return PARTITION_SEQUENCE_USED;
     case PRODUCER_FENCED:
         return PARTITION_FENCED;
     case PRODUCER_GAP:
-        return judge_gap(p, producer, batch);
-    case PRODUCER_UNKNOWN: /* the batch may never have been written: answering "duplicate" would acknowledge it */
     default:
-        return PARTITION_OUT_OF_ORDER;
+        return judge_gap(p, producer, batch);
     }
 }
 

@@ -338,8 +338,7 @@ enum producer_verdict producer_judge(const struct producer *p, const struct reco
         return PRODUCER_NEXT;
     }
     if (batch_last == last->last || sequence_is_before(batch_last, last->last)) {
-        /* Sent long ago, and its offset is forgotten. */
-        return sequence_is_before(batch->base_sequence, p->began) ? PRODUCER_UNKNOWN : PRODUCER_DUPLICATE_OLD;
+        return PRODUCER_SEQUENCE_USED;
     }
     return MUTANT(ACCEPT_SEQUENCE_GAP) ? PRODUCER_NEXT : PRODUCER_GAP;
 }

@@ -20,8 +20,8 @@ struct producer {
     int64_t id;
     int16_t epoch;
     uint8_t n;         /* batches remembered, oldest first; >= 1 */
-    /* The first sequence number of this epoch that was seen here. Above 0 if the producer had been forgotten; then
-     * nothing is known about earlier batches. */
+    /* The first sequence number of this epoch that was seen here. Only nodes up to 0.8.0 use it, which may be
+     * given this node's snapshots. */
     int32_t began;
     uint32_t inflight; /* how many of its batches are proposed and not applied (in-flight table only) */
     /* 1 + the coordinator epoch of its last marker; 0: none is known. It is only reported, and is in no digest, because
@@ -37,10 +37,9 @@ struct producer {
 enum producer_verdict {
     PRODUCER_NEXT,
     PRODUCER_DUPLICATE,
-    PRODUCER_DUPLICATE_OLD,
+    PRODUCER_SEQUENCE_USED, /* the batch is behind the newest one, and equals none of those that are remembered */
     PRODUCER_FENCED,
-    PRODUCER_GAP,
-    PRODUCER_UNKNOWN /* the batch is older than everything that is known of this producer */
+    PRODUCER_GAP
 };
 
 /* Sequence numbers run from 0 to 2^31-1 and then begin again. @a is before @b if it is less than half the ring behind

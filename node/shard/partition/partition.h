@@ -51,8 +51,8 @@ enum produce_stage {
  *
  * Errors: ERR_NOT_LEADER, ERR_LEADER_NOT_READY also if an earlier batch of the producer must come first,
  * ERR_UNKNOWN_TOPIC no such replica here, ERR_NO_SPACE, ERR_INVALID_RECORD, ERR_INVALID_TIMESTAMP, ERR_BATCH_TOO_BIG,
- * ERR_OUT_OF_ORDER_SEQUENCE, ERR_PRODUCER_FENCED, ERR_DUPLICATE_SEQUENCE, those of struct verify if the batch begins a
- * transaction, ERR_TRANSACTION_STATE a transaction of this producer is open, and the batch does not belong to it,
+ * ERR_OUT_OF_ORDER_SEQUENCE, ERR_PRODUCER_FENCED, those of struct verify if the batch begins a transaction,
+ * ERR_TRANSACTION_STATE a transaction of this producer is open, and the batch does not belong to it,
  * with once.by ERR_REPEATED and ERR_TRANSACTION_BUSY, ERR_READ_ONLY the partition follows a source (follow.h),
  * ERR_UNKNOWN_OUTCOME: may or may not be committed (the same batch sent again never doubles it). */
 struct partition_produce {

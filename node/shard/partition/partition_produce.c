@@ -36,7 +36,7 @@ void partition_produce_enter(struct partition_produce *produce, enum produce_sta
 /* Whether the producer caused the refusal: its sequence numbers are wrong, or another producer has replaced it. */
 static bool is_producers_fault(int error)
 {
-    return error == ERR_OUT_OF_ORDER_SEQUENCE || error == ERR_PRODUCER_FENCED || error == ERR_DUPLICATE_SEQUENCE;
+    return error == ERR_OUT_OF_ORDER_SEQUENCE || error == ERR_PRODUCER_FENCED;
 }
 
 static void finish(struct partition_produce *produce, int error)
@@ -313,10 +313,10 @@ static bool is_retry_after_reversal(const struct partition *p, const struct part
                     follow_state_of(p->fsm)->reversal != 0;
     int64_t offset;
     enum partition_verdict verdict = partition_fsm_judge(p->fsm, batch, &offset);
-    bool written =
-        verdict == PARTITION_DUPLICATE || verdict == PARTITION_DUPLICATE_INFLIGHT || verdict == PARTITION_DUPLICATE_OLD;
+    bool maybe_written =
+        verdict == PARTITION_DUPLICATE || verdict == PARTITION_DUPLICATE_INFLIGHT || verdict == PARTITION_SEQUENCE_USED;
 
-    return reversed && written && !MUTANT(REVERSE_REFUSES_RETRY);
+    return reversed && maybe_written && !MUTANT(REVERSE_REFUSES_RETRY);
 }
 
 static void judged(struct partition *p, struct partition_produce *produce, bool confirmed)
@@ -397,9 +397,11 @@ static void judged(struct partition *p, struct partition_produce *produce, bool 
     case PARTITION_FENCED:
         refuse(p, produce, ERR_PRODUCER_FENCED, confirmed);
         return;
-    case PARTITION_DUPLICATE_OLD:
+    case PARTITION_SEQUENCE_USED:
     default:
-        refuse(p, produce, ERR_DUPLICATE_SEQUENCE, confirmed);
+        /* I4: clients take ERR_DUPLICATE_SEQUENCE for success, and Sarama gives used numbers to new records. */
+        refuse(p, produce, MUTANT(UNWRITTEN_CALLED_DUPLICATE) ? ERR_DUPLICATE_SEQUENCE : ERR_OUT_OF_ORDER_SEQUENCE,
+               confirmed);
         return;
     }
 }

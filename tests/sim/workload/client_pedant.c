@@ -1,7 +1,8 @@
 /* The pedant: an idempotent producer of single records that often does what other clients do rarely. It sends a
  * record twice at once, and sends one again that was acknowledged long ago. It raises its epoch again and again. It
- * begins some epochs in the middle, and others with a damaged batch, which no node may accept. It reads outside of
- * the log. In some runs it asks for more producer ids than a node has at once. */
+ * begins some epochs in the middle, and others with a damaged batch, which no node may accept. It sends other records
+ * under used sequence numbers. It reads outside of the log. In some runs it asks for more producer ids than a node
+ * has at once. */
 #include <assert.h>
 #include <inttypes.h>
 #include <stdio.h>
@@ -22,7 +23,7 @@
 
 struct pedant;
 
-enum step { ASK_ID, BEGIN_AHEAD, SPOIL, SEND, AGAIN };
+enum step { ASK_ID, BEGIN_AHEAD, SPOIL, SEND, AGAIN, REUSE };
 
 struct lane {
     struct pedant *pedant;
@@ -105,6 +106,10 @@ static void go_on(struct lane *lane)
     if (!lane->acked) {
         return;
     }
+    if (lane->step == AGAIN && lane->seq == RECORDS_AN_EPOCH - 1) {
+        lane->step = REUSE;
+        return;
+    }
     if (lane->step == AGAIN) {
         lane->step = SEND;
     } else if (client_random(p->net, 3) == 0) {
@@ -129,6 +134,10 @@ static void taken(struct asked *call, int64_t offset)
         oracle_violation(o, "stream %u: node %u took an epoch that begins with sequence number %d", oracle_stream_id(call->stream),
                          call->node, SEQUENCE_AHEAD);
     }
+    if (call->step == REUSE) {
+        oracle_violation(o, "stream %u: node %u acknowledged other records under used sequence numbers",
+                         oracle_stream_id(call->stream), call->node);
+    }
     oracle_acked(o, call->stream, call->seq, 1, offset);
     oracle_counts(o)->pedant_acks++;
 }
@@ -151,6 +160,15 @@ static void refused(struct asked *call, int error)
         if (!err_retriable(error) && error != ERR_UNKNOWN_TOPIC && error != ERR_OUT_OF_ORDER_SEQUENCE) {
             oracle_violation(o, "stream %u: node %u refused a sequence number ahead with %s", oracle_stream_id(call->stream),
                              call->node, err_name(error));
+        }
+        return;
+    }
+    if (call->step == REUSE) {
+        /* Clients take ERR_DUPLICATE_SEQUENCE for success. A late request can meet the next epoch. */
+        bool is_refusal = error == ERR_OUT_OF_ORDER_SEQUENCE || error == ERR_PRODUCER_FENCED;
+        if (!is_refusal && !err_retriable(error) && error != ERR_UNKNOWN_TOPIC) {
+            oracle_violation(o, "stream %u: node %u answered %s to records that were never written",
+                             oracle_stream_id(call->stream), call->node, err_name(error));
         }
         return;
     }
@@ -192,6 +210,8 @@ static void on_produced(void *data, int status, const struct frame *frame)
         }
         if (lane->under_way == 0 && (lane->step == BEGIN_AHEAD || lane->step == SPOIL)) {
             lane->step = SEND; /* whatever the result is: try only once */
+        } else if (lane->under_way == 0 && lane->step == REUSE) {
+            epoch_end(lane);
         } else if (lane->under_way == 0) {
             go_on(lane);
         }
@@ -284,7 +304,7 @@ static void send(struct lane *lane, unsigned node, const uint8_t *bytes, size_t 
     m.n_partitions = 1;
     m.partitions = parts;
     m.timeout_ms = p->w->request_timeout_ms;
-    if (lane->step != BEGIN_AHEAD && lane->step != SPOIL) {
+    if (lane->step == SEND || lane->step == AGAIN) {
         oracle_attempted(p->w->oracle, lane->stream, lane->seq, 1);
     }
     check_sent(call, client_request(p->net, node, CALL_PRODUCE, &m.base, bytes, size, p->w->request_timeout_ms + 500,
@@ -315,9 +335,9 @@ static void spoil(struct pedant *p, const struct lane *lane, uint8_t *bytes, siz
     }
 }
 
-/* A record of the stream after all those that it will have, or a damaged one. If a reader gets it, the reader sees
- * that it was never sent. */
-static void begin_badly(struct lane *lane, unsigned node)
+/* A record of the stream after all those that it will have, a damaged one, or one batch with the sequence numbers of
+ * the last two. If a reader gets it, the reader sees that it was never sent. */
+static void send_bad_batch(struct lane *lane, unsigned node)
 {
     struct pedant *p = lane->pedant;
     struct record_batch_stamp stamp = stamp_of(lane);
@@ -327,10 +347,17 @@ static void begin_badly(struct lane *lane, unsigned node)
     int rv;
 
     stamp.base_sequence = lane->step == SPOIL ? 0 : SEQUENCE_AHEAD;
+    int records = 1;
+    if (lane->step == REUSE) {
+        records = 2;
+        stamp.base_sequence = RECORDS_AN_EPOCH - records;
+    }
     memset(p->value, 0, ORACLE_VALUE_MIN);
     record_builder_init(&builder, p->scratch, BATCH_BYTES_MAX);
-    rv = record_builder_append(&builder, NULL, -1, p->value, ORACLE_VALUE_MIN, NULL, 0, env_wall_ms(p->env));
-    assert(rv == 0);
+    for (int i = 0; i < records; i++) {
+        rv = record_builder_append(&builder, NULL, -1, p->value, ORACLE_VALUE_MIN, NULL, 0, env_wall_ms(p->env));
+        assert(rv == 0);
+    }
     rv = record_builder_finish(&builder, &stamp, NULL, &bytes, &size);
     assert(rv == 0);
     (void)rv;
@@ -460,8 +487,8 @@ static void turn(struct lane *lane)
     leader = topic->partitions[lane->partition].leader;
     if (leader == 0 || !client_connected(p->net, leader)) {
         client_refresh(p->net);
-    } else if (lane->step == BEGIN_AHEAD || lane->step == SPOIL) {
-        begin_badly(lane, leader);
+    } else if (lane->step == BEGIN_AHEAD || lane->step == SPOIL || lane->step == REUSE) {
+        send_bad_batch(lane, leader);
     } else if (client_random(p->net, 8) == 0) {
         read_outside(lane, leader);
     } else {

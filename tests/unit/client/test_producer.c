@@ -749,6 +749,28 @@ static void a_forgetful_partition_gets_a_new_epoch(void **state)
     world_close(&w);
 }
 
+/* Nodes up to 0.8.0 give this answer to any batch with used sequence numbers. */
+static void a_batch_that_is_wrongly_called_a_duplicate_is_written(void **state)
+{
+    struct producer_config config;
+    struct world w;
+
+    config_default(&config);
+    world_init(&w, 1, 17);
+    struct load *l = load_new(&w, &config);
+    load_first(l);
+    assert_true(world_run(&w, 1000, load_done, l));
+    w.force_produce_error = ERR_DUPLICATE_SEQUENCE;
+    w.force_produce_count = 1;
+    load_run(l, 100, 20);
+    assert_true(world_run(&w, 3000, load_done, l));
+    assert_int_equal(l->counts[0], 101);
+    assert_int_equal(w.partitions[0].next_offset, 101);
+    load_check(l);
+    load_free(l);
+    world_close(&w);
+}
+
 /* A batch ended with an unknown outcome, but those before it did not. It stays in the queue, and must not delay a new
  * epoch. */
 static void an_unknown_batch_in_the_middle_does_not_keep_the_old_epoch(void **state)
@@ -886,6 +908,7 @@ int main(void)
         cmocka_unit_test(storms_with_refusals_are_honest),
         cmocka_unit_test(a_mute_leader_makes_no_duplicates),
         cmocka_unit_test(a_forgetful_partition_gets_a_new_epoch),
+        cmocka_unit_test(a_batch_that_is_wrongly_called_a_duplicate_is_written),
         cmocka_unit_test(an_unknown_batch_in_the_middle_does_not_keep_the_old_epoch),
         cmocka_unit_test(an_unknown_batch_is_repeated_when_the_newest_is_acknowledged),
     };

@@ -504,7 +504,7 @@ static int sequence_check(struct world *w, struct world_partition *p, const stru
     if (h->base_sequence == next) {
         return 0;
     }
-    return h->base_sequence < next ? ERR_DUPLICATE_SEQUENCE : ERR_OUT_OF_ORDER_SEQUENCE;
+    return ERR_OUT_OF_ORDER_SEQUENCE;
 }
 
 static void log_push(struct world_partition *p, const uint8_t *bytes, size_t size, int32_t count)

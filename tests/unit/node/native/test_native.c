@@ -316,7 +316,8 @@ static void sequences_are_judged(void **state)
     }
     assert_int_equal(produce_as(9, 0, 4, &offset), 0); /* again */
     assert_int_equal(offset, 4);
-    assert_int_equal(produce_as(9, 0, 0, &offset), ERR_DUPLICATE_SEQUENCE);
+    /* Only five batches are remembered, so these may be other records. */
+    assert_int_equal(produce_as(9, 0, 0, &offset), ERR_OUT_OF_ORDER_SEQUENCE);
     assert_int_equal(produce_as(9, 0, 9, &offset), ERR_OUT_OF_ORDER_SEQUENCE);
     assert_int_equal(produce_as(9, 2, 0, &offset), 0);
     assert_int_equal(offset, 7);

@@ -84,7 +84,7 @@ static void each_answerer_speaks_of_itself(void **state)
 static void only_errors_that_no_client_causes_have_no_code(void **state)
 {
     static const int internal[] = {ERR_NODE_MISMATCH, ERR_DISK_WIPED, ERR_STALE_BOOT,
-                                   ERR_TORN,          ERR_CONFIG,     ERR_NODE_REMOVED};
+                                   ERR_TORN,          ERR_CONFIG,     ERR_NODE_REMOVED, ERR_DUPLICATE_SEQUENCE};
 
     (void)state;
     for (size_t i = 0; i < sizeof errors / sizeof errors[0]; i++) {
