@@ -109,6 +109,11 @@ int group_propose(struct group *g, struct group_proposal *p)
     if (!stays_within(g, p->entry->length, GROUP_UNCOMMITTED_MAX_BYTES)) {
         return ERR_BUSY;
     }
+    /* The entry is stamped when it is submitted, and the node's clock may be corrected until then. But the proposer may
+     * have acted on the present time, as retention and LogAppendTime do, so the group's time must not go below it. */
+    if (!MUTANT(STAMP_BEFORE_PROPOSAL)) {
+        g->time_ms = group_entry_time(g);
+    }
     g->uncommitted_bytes += p->entry->length;
     list_push_back(&g->queued, &p->link);
     group_wake(g);

@@ -45,6 +45,37 @@ static int pass_barrier(struct scene *s, struct mgroup *mg)
     return a.status;
 }
 
+struct timed_proposal {
+    struct scene_act act;
+    struct sim_node *machine;
+    int64_t proposed_ms;
+};
+
+static void propose_and_set_the_clock_back(struct env *env, void *data)
+{
+    struct timed_proposal *t = data;
+
+    t->proposed_ms = group_entry_time(t->act.mg->g);
+    scene_propose(env, &t->act);
+    sim_node_set_clock(t->machine, sim_node_clock_offset_ms(t->machine) - 500, 0);
+}
+
+/* Otherwise the log would show that retention has deleted records before their time. */
+static void an_entry_is_not_older_than_its_proposal(void **state)
+{
+    struct scene *s = scene_new(1, 1);
+    struct mgroup *mg = scene_leader(s, 0);
+    struct timed_proposal t = {.act = {.mg = mg, .value = 7, .size = 64}, .machine = s->machines[mg->member->node]};
+
+    sim_world_run_for(s->world, SIM_S);
+    assert_true(sim_node_call(t.machine, propose_and_set_the_clock_back, &t));
+    assert_int_equal(t.act.rv, 0);
+    assert_true(sim_world_run_until_true(s->world, scene_act_ended, &t.act, SCENE_LIMIT));
+    assert_int_equal(mg->applied[mg->n - 1].value, 7);
+    assert_int_equal(mg->applied[mg->n - 1].time_ms, t.proposed_ms);
+    scene_free(s);
+}
+
 static void a_leader_that_stood_still_is_not_confirmed_until_a_barrier(void **state)
 {
     struct scene *s = scene_new(1, 1);
@@ -442,6 +473,7 @@ int main(void)
         cmocka_unit_test(a_cut_off_leader_passes_no_barrier_and_steps_down),
         cmocka_unit_test(a_cut_off_leader_is_not_confirmed_when_others_may_elect_another),
         cmocka_unit_test(another_leads_soon_after_a_death),
+        cmocka_unit_test(an_entry_is_not_older_than_its_proposal),
         cmocka_unit_test(a_new_leader_gives_its_followers_time_to_answer),
         cmocka_unit_test(heartbeats_of_many_groups_share_frames),
         cmocka_unit_test(a_rotten_entry_met_while_running_stops_its_replica_only),
