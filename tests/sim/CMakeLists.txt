@@ -15,8 +15,8 @@ list(REMOVE_ITEM runs ${launcher})
 cairn_room(cairn_sim_cluster SOURCES ${runs} LIBS cairn_sim_launcher)
 add_executable(cairn-sim cairn_sim.c)
 target_link_libraries(cairn-sim PRIVATE cairn_sim_cluster)
-target_link_options(cairn-sim PRIVATE -Wl,--wrap=group_found) # fleet/fleet_age.c
-target_link_options(cairn-sim PRIVATE -Wl,--wrap=task_when_idle) # fleet/fleet_jobs.c
+target_link_options(cairn_sim_cluster INTERFACE -Wl,--wrap=group_found) # fleet/fleet_age.c
+target_link_options(cairn_sim_cluster INTERFACE -Wl,--wrap=task_when_idle) # fleet/fleet_jobs.c
 
 # sim_test(<name> <labels> <option of run>...). The seeds begin at CAIRN_SIM_SEED, or else at 1.
 # CI's sanitizer build does not repeat the optimised build's runs: it has a fifth as many seeds, and other ones.

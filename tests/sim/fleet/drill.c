@@ -264,7 +264,8 @@ static bool replicas_agree(void *data)
     const struct metadata_fsm *m = drill_metadata(&t->drill);
 
     for (unsigned i = 0; i < DRILL_NODES; i++) {
-        if (t->drill.nodes[i].node == NULL || !cluster_is_current(node_cluster(t->drill.nodes[i].node))) {
+        struct cluster *cluster = fleet_node_cluster(&t->drill.nodes[i]);
+        if (cluster == NULL || !cluster_is_current(cluster)) {
             return false;
         }
     }

@@ -105,8 +105,7 @@ const struct metadata_fsm *drill_metadata(const struct drill *d)
     const struct metadata_fsm *newest = NULL;
 
     for (unsigned i = 0; i < DRILL_NODES; i++) {
-        const struct metadata_fsm *m =
-            d->nodes[i].node == NULL ? NULL : cluster_metadata(node_cluster(d->nodes[i].node));
+        const struct metadata_fsm *m = fleet_node_metadata(&d->nodes[i]);
         if (m != NULL && (newest == NULL || metadata_fsm_index(m) > metadata_fsm_index(newest))) {
             newest = m;
         }

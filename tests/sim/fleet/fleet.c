@@ -129,7 +129,8 @@ static void wipe_one(struct sim_world *world, void *data)
     bool ready = oracle_counts(c->oracle)->topics_created >= c->workload.n_topics;
 
     for (unsigned i = 0; i < c->n; i++) {
-        ready = ready && c->nodes[i].node != NULL && cluster_formed(node_cluster(c->nodes[i].node));
+        struct cluster *cluster = fleet_node_cluster(&c->nodes[i]);
+        ready = ready && cluster != NULL && cluster_formed(cluster);
     }
     if (c->healed) {
         return;

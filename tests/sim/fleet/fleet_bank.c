@@ -242,8 +242,8 @@ static void on_change(struct workload *w, uint64_t group)
 {
     struct fleet *c = fleet_of(w);
     struct bank *b = &c->bank;
-    struct node *node = c->nodes[fleet_draw(c, 0, NODES - 1)].node;
-    unsigned leader = node == NULL ? 0 : cluster_leader_of(node_cluster(node), group, NULL);
+    struct cluster *cluster = fleet_node_cluster(&c->nodes[fleet_draw(c, 0, NODES - 1)]);
+    unsigned leader = cluster == NULL ? 0 : cluster_leader_of(cluster, group, NULL);
 
     if (w->healed_ns != 0 || leader == 0 || b->cut_steps > 0 || sim_world_now(c->world) < b->calm_until_ns ||
         fleet_draw(c, 0, 99) >= b->percent) {

@@ -98,9 +98,9 @@ static bool is_answered(void *caller)
 /* As a random node sees it, which may be wrong. 0: it knows none. */
 static unsigned leader_of(struct fleet *f, uint64_t group)
 {
-    struct node *node = f->nodes[fleet_draw(f, 0, f->n - 1)].node;
+    struct cluster *cluster = fleet_node_cluster(&f->nodes[fleet_draw(f, 0, f->n - 1)]);
 
-    return node != NULL ? cluster_leader_of(node_cluster(node), group, NULL) : 0;
+    return cluster != NULL ? cluster_leader_of(cluster, group, NULL) : 0;
 }
 
 const void *caller_try(struct caller *c, const struct caller_request *request)

@@ -623,8 +623,9 @@ static bool can_complete(const struct fleet *c)
         if (!c->nodes[i].removed && (c->nodes[i].wiped || c->nodes[i].refused || c->nodes[i].dead)) {
             return false;
         }
-        if (c->nodes[i].node != NULL && sim_world_now(c->world) > c->nodes[i].begun_ns + WORK_NS &&
-            !shard_knows_time(shards_at(cluster_shards(node_cluster(c->nodes[i].node)), 0))) {
+        struct shards *shards = fleet_node_shards(&c->nodes[i]);
+        if (shards != NULL && sim_world_now(c->world) > c->nodes[i].begun_ns + WORK_NS &&
+            !shard_knows_time(shards_at(shards, 0))) {
             return false;
         }
     }

@@ -163,7 +163,7 @@ static uint64_t tell_all(struct fleet *c)
     struct hour hour = {.producers = 0};
 
     for (unsigned i = 0; i < c->n; i++) {
-        struct shards *shards = c->nodes[i].node != NULL ? cluster_shards(node_cluster(c->nodes[i].node)) : NULL;
+        struct shards *shards = fleet_node_shards(&c->nodes[i]);
         for (uint32_t k = 0; shards != NULL && k < shards_count(shards); k++) {
             hour.shard = shards_at(shards, k);
             group_host_each(shard_host(hour.shard), tell_hour, &hour);

@@ -51,7 +51,9 @@ static struct shard *shard_on(const struct full *f, unsigned i, unsigned shard)
 
 static unsigned shards_on(const struct full *f, unsigned i)
 {
-    return f->fleet->nodes[i].node == NULL ? 0 : shards_count(cluster_shards(node_cluster(f->fleet->nodes[i].node)));
+    const struct shards *shards = fleet_node_shards(&f->fleet->nodes[i]);
+
+    return shards == NULL ? 0 : shards_count(shards);
 }
 
 static bool accepts_records(const struct full *f, unsigned i)

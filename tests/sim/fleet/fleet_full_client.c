@@ -23,9 +23,9 @@ bool full_is_steady(const struct full *f)
 const struct metadata_topic *full_topic(const struct full *f)
 {
     for (unsigned i = 0; i < f->fleet->n; i++) {
-        struct node *node = f->fleet->nodes[(f->small + i) % f->fleet->n].node;
-        if (node != NULL) {
-            return metadata_fsm_topic_named(cluster_metadata(node_cluster(node)), FLEET_FULL_TOPIC);
+        const struct metadata_fsm *m = fleet_node_metadata(&f->fleet->nodes[(f->small + i) % f->fleet->n]);
+        if (m != NULL) {
+            return metadata_fsm_topic_named(m, FLEET_FULL_TOPIC);
         }
     }
     return NULL;

@@ -14,13 +14,26 @@
 #define RESTART_AFTER_NS (200 * SIM_MS)
 #define REFUSALS_MAX 3 /* after this many failed starts, the node is not started again */
 
-/* NULL: the node is down, or has closed its logs. */
-static struct cluster *cluster_of(const struct fleet_node *n)
+struct cluster *fleet_node_cluster(const struct fleet_node *n)
 {
     if (n->control != NULL) {
         return control_cluster(n->control);
     }
     return n->node != NULL ? node_cluster(n->node) : NULL;
+}
+
+const struct metadata_fsm *fleet_node_metadata(const struct fleet_node *n)
+{
+    struct cluster *cluster = fleet_node_cluster(n);
+
+    return cluster != NULL ? cluster_metadata(cluster) : NULL;
+}
+
+struct shards *fleet_node_shards(const struct fleet_node *n)
+{
+    struct cluster *cluster = fleet_node_cluster(n);
+
+    return cluster != NULL ? cluster_shards(cluster) : NULL;
 }
 
 /* ---- the oracles ---- */
@@ -69,13 +82,13 @@ static bool disk_explains(struct fleet_node *n)
  * the peer was met again, its next start has proved the death.) */
 static void check_deaths(const struct fleet_node *n)
 {
-    const struct transport *t = cluster_transport(cluster_of(n));
+    const struct transport *t = cluster_transport(fleet_node_cluster(n));
 
     for (const struct peer *peer = t->reports ? t->peers : NULL; peer != NULL; peer = peer->hh.next) {
         const struct fleet_node *other = peer->node <= n->sim->config.nodes ? &n->sim->nodes[peer->node - 1] : n;
         bool counts_anew = other->replaced || other->wiped; /* its starts */
-        if (peer->life.died && peer->life.is_sure && !peer->life.met && other != n && cluster_of(other) != NULL &&
-            !other->stopping && !counts_anew && cluster_of(other)->id.boot == peer->life.boot) {
+        if (peer->life.died && peer->life.is_sure && !peer->life.met && other != n && fleet_node_cluster(other) != NULL &&
+            !other->stopping && !counts_anew && fleet_node_cluster(other)->id.boot == peer->life.boot) {
             oracle_violation(n->sim->oracle, "node %u counts node %u as dead, which lives", n->id, peer->node);
         }
     }
@@ -84,7 +97,7 @@ static void check_deaths(const struct fleet_node *n)
 static void look(struct fleet_hook *h)
 {
     struct fleet_node *n = h->node;
-    struct cluster *cluster = cluster_of(n);
+    struct cluster *cluster = fleet_node_cluster(n);
 
     note_lies(n);
     /* When a shard closes, it removes its hook before its groups close. */
@@ -107,7 +120,7 @@ static void on_submitted(struct env_hook *hook)
     struct fleet_node *n = h->node;
 
     look(h);
-    if (h == &n->hooks[0] && cluster_of(n) != NULL && n->sim->config.ops->turn != NULL) {
+    if (h == &n->hooks[0] && fleet_node_cluster(n) != NULL && n->sim->config.ops->turn != NULL) {
         n->sim->config.ops->turn(n);
     }
 }
@@ -124,10 +137,10 @@ static void on_last(struct env_hook *hook)
 
 static void watch(struct fleet_node *n)
 {
-    struct shards *shards = cluster_shards(cluster_of(n));
+    struct shards *shards = cluster_shards(fleet_node_cluster(n));
 
     if (follows_history(n)) {
-        oracle_node_started(n->sim->oracle, n->i, cluster_of(n));
+        oracle_node_started(n->sim->oracle, n->i, fleet_node_cluster(n));
     }
     for (uint32_t s = 0; s < shards_count(shards); s++) {
         struct fleet_hook *h = &n->hooks[s];
@@ -253,7 +266,7 @@ static void start(struct env *env, void *data)
         start_failed(n, is_expected);
         return;
     }
-    cluster_on_refused(cluster_of(n), on_refused, n);
+    cluster_on_refused(fleet_node_cluster(n), on_refused, n);
     watch(n);
 }
 
@@ -284,10 +297,10 @@ static void ended(struct sim_node *machine, enum sim_end how, void *data)
     if (n->restart) {
         sim_world_at(sim->world, sim_world_now(sim->world) + RESTART_AFTER_NS, restart, n);
     }
-    if (cluster_of(n) != NULL && !n->stopping && follows_history(n)) {
-        oracle_node_ended(sim->oracle, n->i, cluster_of(n));
+    if (fleet_node_cluster(n) != NULL && !n->stopping && follows_history(n)) {
+        oracle_node_ended(sim->oracle, n->i, fleet_node_cluster(n));
         if ((sim->oracles_off & FLEET_ORACLE_ORPHANS) == 0) {
-            oracle_check_orphans(sim->oracle, n->i, cluster_of(n));
+            oracle_check_orphans(sim->oracle, n->i, fleet_node_cluster(n));
         }
     }
     if (n->node != NULL && !n->stopping) { /* a node that was closing is only half there, so it is not freed */
@@ -354,7 +367,7 @@ static void stop(struct env *env, void *data)
 
 void fleet_node_stop(struct fleet_node *n)
 {
-    if (cluster_of(n) != NULL && !n->stopping && !sim_node_paused(n->machine)) {
+    if (fleet_node_cluster(n) != NULL && !n->stopping && !sim_node_paused(n->machine)) {
         (void)sim_node_call(n->machine, stop, n);
     }
 }

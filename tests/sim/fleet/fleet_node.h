@@ -126,6 +126,11 @@ struct sim_cluster *fleet_open(const struct fleet_config *config);
 /* Kills the nodes. Also frees the world, if it was made for them. */
 void fleet_free(struct sim_cluster *sim);
 
+/* NULL while the node is down, and when a stopping node has closed its logs but still waits for its connections. */
+struct cluster *fleet_node_cluster(const struct fleet_node *n);
+const struct metadata_fsm *fleet_node_metadata(const struct fleet_node *n);
+struct shards *fleet_node_shards(const struct fleet_node *n);
+
 void fleet_node_start(struct fleet_node *n); /* unless it runs, is away, or has failed to start three times */
 void fleet_node_stop(struct fleet_node *n);  /* in order, as after SIGTERM */
 void fleet_node_close(struct fleet_node *n); /* the same, from one of its own callbacks */

@@ -24,7 +24,7 @@ struct spot {
 
 static struct group *replica_on(const struct fleet_node *n, uint64_t group)
 {
-    struct shards *shards = n->node == NULL ? NULL : cluster_shards(node_cluster(n->node));
+    struct shards *shards = fleet_node_shards(n);
 
     return shards == NULL ? NULL : group_host_find(shard_host(shards_of_group(shards, group)), group);
 }

@@ -60,8 +60,7 @@ static void look_around(struct fleet *c, struct look *look)
 {
     *look = (struct look){.c = c};
     for (look->node = 0; look->node < c->n; look->node++) {
-        struct shards *shards =
-            c->nodes[look->node].node == NULL ? NULL : cluster_shards(node_cluster(c->nodes[look->node].node));
+        struct shards *shards = fleet_node_shards(&c->nodes[look->node]);
         for (uint32_t i = 0; shards != NULL && i < shards_count(shards); i++) {
             group_host_each(shard_host(shards_at(shards, i)), look_at, look);
         }

@@ -13,7 +13,8 @@
 static void strike_once(struct fleet *c)
 {
     struct bank *b = &c->bank;
-    struct node *node = c->nodes[fleet_draw(c, 0, c->n - 1)].node;
+    const struct fleet_node *n = &c->nodes[fleet_draw(c, 0, c->n - 1)];
+    struct node *node = fleet_node_cluster(n) != NULL ? n->node : NULL;
     uint64_t dice = fleet_draw(c, 0, (uint64_t)2 * STRIKES);
 
     b->group = node == NULL ? 0 : service_internal_group(node_service(node), STREAM_GROUP);

@@ -20,17 +20,12 @@
 
 /* ---- where things are ---- */
 
-static const struct metadata_fsm *metadata_on(const struct fleet_node *n)
-{
-    return n->node == NULL ? NULL : cluster_metadata(node_cluster(n->node));
-}
-
 const struct metadata_fsm *fleet_metadata(const struct fleet *c)
 {
     const struct metadata_fsm *newest = NULL;
 
     for (unsigned i = 0; i < c->n; i++) {
-        const struct metadata_fsm *m = metadata_on(&c->nodes[i]);
+        const struct metadata_fsm *m = fleet_node_metadata(&c->nodes[i]);
         if (m != NULL && metadata_fsm_index(m) >= oracle_committed(c->oracle, METADATA_GROUP)) {
             newest = m;
         }
@@ -71,7 +66,7 @@ uint64_t fleet_coordinator(const struct metadata_fsm *m, const char *group)
 uint64_t fleet_group(const struct fleet *c, const char *topic, uint32_t partition)
 {
     for (unsigned i = 0; i < c->n; i++) {
-        const struct metadata_fsm *m = metadata_on(&c->nodes[i]);
+        const struct metadata_fsm *m = fleet_node_metadata(&c->nodes[i]);
         const struct metadata_topic *t = m == NULL ? NULL : metadata_fsm_topic_named(m, topic);
         if (t != NULL) {
             return t->partitions[partition].group;
@@ -82,7 +77,7 @@ uint64_t fleet_group(const struct fleet *c, const char *topic, uint32_t partitio
 
 struct partition *fleet_partition_on(const struct fleet *c, unsigned i, uint64_t group)
 {
-    struct shards *shards = c->nodes[i].node == NULL ? NULL : cluster_shards(node_cluster(c->nodes[i].node));
+    struct shards *shards = fleet_node_shards(&c->nodes[i]);
 
     return shards == NULL ? NULL : partition_find(shards_of_group(shards, group), group);
 }
@@ -90,7 +85,7 @@ struct partition *fleet_partition_on(const struct fleet *c, unsigned i, uint64_t
 unsigned fleet_leader_of(const struct fleet *c, uint64_t group)
 {
     for (unsigned i = 0; i < c->n; i++) {
-        struct shards *shards = c->nodes[i].node == NULL ? NULL : cluster_shards(node_cluster(c->nodes[i].node));
+        struct shards *shards = fleet_node_shards(&c->nodes[i]);
         const struct replica *r = shards == NULL ? NULL : replica_find(shards_of_group(shards, group), group, NULL);
         if (r != NULL && r->ready) {
             return i + 1;

@@ -57,7 +57,7 @@ static uint64_t now_ns(const struct clerk *c)
 
 static const struct metadata_fsm *metadata_of(const struct clerk *c, uint64_t i)
 {
-    return c->fleet->nodes[i].node == NULL ? NULL : cluster_metadata(node_cluster(c->fleet->nodes[i].node));
+    return fleet_node_metadata(&c->fleet->nodes[i]);
 }
 
 static bool aim(struct hand *h, unsigned topic, unsigned partition)

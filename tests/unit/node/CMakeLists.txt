@@ -118,6 +118,7 @@ cairn_test(sim_worker LIBS queue_calls
     SOURCES service/sim_worker.c fixture/worker_process.c ../../sim/libcairn/real_client_driver.c
             ../../sim/libcairn/real_client_results.c)
 cairn_test(test_auto_rebalance SOURCES service/test_auto_rebalance.c LIBS cairn_test_door)
+cairn_test(test_fleet_views SOURCES test_fleet_views.c LIBS cairn_test_door cairn_sim_cluster)
 cairn_test(test_node_threads SOURCES test_node_threads.c LIBS cairn_node)
 cairn_test(test_locks SOURCES test_locks.c castle.c LIBS cairn_sim_launcher)
 add_test(NAME test_kafka_retention_days COMMAND test_kafka_retention days)
