@@ -375,7 +375,7 @@ static bool settings_equal(const struct partition_settings *a, const struct part
            a->follow_goal == b->follow_goal && a->hold.list_id == b->hold.list_id && a->hold.max_bytes == b->hold.max_bytes &&
            a->reversal == b->reversal && memcmp(&a->tier, &b->tier, sizeof a->tier) == 0 &&
            schedule_rules_equal(&a->schedule, &b->schedule) && a->producer_expiry_ms == b->producer_expiry_ms &&
-           a->may_omit_aborted == b->may_omit_aborted && a->held == b->held &&
+           a->may_omit_aborted == b->may_omit_aborted && a->held == b->held && a->codec == b->codec &&
            a->topic_deleted == b->topic_deleted && memcmp(&a->compaction, &b->compaction, sizeof a->compaction) == 0;
 }
 
@@ -400,6 +400,7 @@ static struct partition_settings settings_of(const struct control *c, const stru
                                   ? cluster_config_number(c->metadata, CLUSTER_CONFIG_PRODUCER_ID_EXPIRY_MS)
                                   : 0,
         .is_restored = t->restored_by != 0,
+        .codec = rules.codec < 0 ? CODEC_NONE : (uint8_t)rules.codec,
     };
 }
 

@@ -119,7 +119,7 @@ void queue_handle_request(struct task *t, void *request)
                             .topic = m->topic,
                             .partition = m->partition,
                             .ask = m};
-    if (m->piece != NULL && m->piece->scheduled && !prepare_production(t, op)) {
+    if (m->piece != NULL && !prepare_production(t, op)) {
         return;
     }
     if (m->verb == QUEUE_SURVEY) {

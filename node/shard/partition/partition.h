@@ -283,6 +283,7 @@ struct partition_settings {
     bool may_omit_aborted;             /* the cluster has MANY_ABORTS_VERSION */
     int64_t producer_expiry_ms;        /* 0: the cluster version is below ID_EXPIRY_VERSION */
     bool is_restored;                  /* a restore has created the topic */
+    uint8_t codec;                     /* of compression.type; CODEC_NONE if that is "producer" */
 };
 struct partition_configure {
     struct shard_op op;

@@ -90,49 +90,31 @@ static int announce(struct queue_office *o, struct queue_op *op, const struct en
     return office_propose(o, partition_fsm_queue_entry(&command), batch != NULL ? NULL : op);
 }
 
-static int append(struct queue_office *o, const struct delivery *d, struct queue_op *op)
+/* ---- the batch --------------------------------------------------------------------------------------------------- */
+
+/* Errors: ERR_EXISTS the partition has the batch; ERR_INVALID_CONFIG. */
+static int check_arrival(const struct partition *p, const Cairn__Native__QueuePiece *piece)
 {
-    static const struct record_batch_limits limits = {.size_max = RECORD_BATCH_SIZE_MAX};
-    struct partition *p = o->partition;
-    int64_t offset = partition_fsm_offset_next(p->fsm);
-    struct record_batch_header batch;
-    char text[ERRMSG_SIZE];
-    struct entry *entry;
-    int rv = group_full_voter(p->replica.group) != 0 ? ERR_NO_SPACE : log_space_accepts(o->shard, text);
-
-    FEATURES_ASK(rv, has_space, p, text);
-    /* The checksum also fails if two leaders of the source have mixed their pieces. */
-    rv = rv != 0 ? rv : record_batch_validate(d->buf->data, d->size, &limits, &batch, NULL);
-    if (rv != 0) {
-        return rv;
-    }
-    record_batch_set_base_offset(d->buf->data, offset);
-    record_batch_set_leader_epoch(d->buf->data, (int32_t)p->replica.term);
-    entry = entry_new(ENTRY_BATCH, d->buf, d->buf->data, d->size);
-    rv = entry == NULL ? ERR_NOMEM : announce(o, op, entry);
-    if (rv != 0) {
-        entry_release(entry);
-        return rv;
-    }
-    entry->base_offset = offset;
-    rv = office_propose(o, entry, op);
-    if (rv == 0 && partition_fsm_inflight(p->fsm, &batch, offset) != 0) {
-        group_fail(p->replica.group, ERR_NOMEM, "out of memory for a batch in flight");
-    }
-    return rv == 0 ? QUEUE_PROPOSED : rv;
-}
-
-/* ---- scheduled records ------------------------------------------------------------------------------------------- */
-
-/* The batch may have waited so long that another leader has appended it meanwhile. */
-static int announce_production(struct partition_produce *produce, const struct entry *entry)
-{
-    struct queue_op *op = container_of(produce, struct queue_production, produce)->op;
-    const Cairn__Native__QueuePiece *piece = op->ask->piece;
-    struct partition *p = partition_find(produce->op.shard, produce->group);
+    const struct once_state *once = once_state_of(p->fsm);
 
     if (queues_have_arrived(partition_fsm_queues(p->fsm), piece->source, piece->number)) {
         return ERR_EXISTS;
+    }
+    if (once != NULL && once->rule.window_ms != 0 && !piece->scheduled && piece->size > 0) {
+        return ERR_INVALID_CONFIG; /* once.by: a retry is a repeat, and must not be dropped */
+    }
+    return 0;
+}
+
+/* The batch may have waited so long that another leader has appended it meanwhile, or that once.by was set. */
+static int announce_production(struct partition_produce *produce, const struct entry *entry)
+{
+    struct queue_op *op = container_of(produce, struct queue_production, produce)->op;
+    struct partition *p = partition_find(produce->op.shard, produce->group);
+    int rv = check_arrival(p, op->ask->piece);
+
+    if (rv != 0) {
+        return rv;
     }
     return announce(office_of(p), op, entry);
 }
@@ -153,7 +135,8 @@ static void production_done(struct shard_op *op)
     shard_op_complete(&production->op->op);
 }
 
-static int produce_scheduled(struct queue_office *o, const struct delivery *d, struct queue_op *op)
+/* The batch's checksum also fails if two leaders of the source have mixed their pieces. */
+static int produce_batch(struct queue_office *o, const struct delivery *d, struct queue_op *op)
 {
     struct queue_production *production = op->production;
     struct partition_produce *produce = &production->produce;
@@ -189,7 +172,6 @@ int queue_check_writer(const struct partition *p)
 int queue_arrive(struct queue_office *o, struct queue_op *op)
 {
     const Cairn__Native__QueuePiece *piece = op->ask->piece;
-    const struct once_state *once = once_state_of(o->partition->fsm);
     struct delivery *d;
     int rv;
 
@@ -197,15 +179,12 @@ int queue_arrive(struct queue_office *o, struct queue_op *op)
         (piece->data.len == 0 && piece->size > 0) || piece->at + piece->data.len > piece->size) {
         return ERR_MALFORMED;
     }
-    if (queues_have_arrived(o->queues, piece->source, piece->number)) {
-        return ERR_EXISTS;
+    rv = check_arrival(o->partition, piece);
+    if (rv == 0) {
+        rv = queue_check_writer(o->partition);
     }
-    rv = queue_check_writer(o->partition);
     if (rv != 0) {
         return rv;
-    }
-    if (once != NULL && once->rule.window_ms != 0 && op->production == NULL && piece->size > 0) {
-        return ERR_INVALID_CONFIG; /* once.by: a retry is a repeat, and must not be dropped */
     }
     if (office_awaits(o, piece->source)) {
         return QUEUE_LATER;
@@ -224,7 +203,7 @@ int queue_arrive(struct queue_office *o, struct queue_op *op)
         d->until_ms = o->now_ms + NEXT_PIECE_MS;
         return 0;
     }
-    rv = op->production != NULL ? produce_scheduled(o, d, op) : append(o, d, op);
+    rv = produce_batch(o, d, op);
     delivery_free(d);
     return rv;
 }

@@ -550,7 +550,7 @@ static int partition_queues_applied(struct partition *p, const struct entry *ent
 
 static int partition_queues_accept(const struct partition *p, struct partition_produce *produce)
 {
-    if (office_of(p) == NULL) {
+    if (office_of(p) == NULL || produce->announce != NULL) { /* moved records were accepted before */
         return 0;
     }
     queues_for_each (q, partition_fsm_queues(p->fsm)) {

@@ -96,8 +96,8 @@ struct queue_taken {
     uint32_t isolation; /* queue_isolation() */
 };
 
-/* The records of a scheduled delivery take the path of a producer's batch, so that once.by, compression.type and
- * LogAppendTime apply to them. The hub zeroes it, and sets produce.rules and produce.partition. */
+/* Moved records take the path of a producer's batch, so that compression.type and LogAppendTime apply to them, and
+ * once.by to scheduled ones. The hub zeroes it, and sets produce.rules and produce.partition. */
 struct queue_production {
     struct partition_produce produce;
     struct queue_op *op;
@@ -116,7 +116,7 @@ struct queue_op {
     const char *topic;
     uint32_t partition;
     const Cairn__Native__QueueAsk *ask;
-    struct queue_production *production; /* if ask->piece is scheduled */
+    struct queue_production *production; /* if there is ask->piece */
     const struct queue_resume *resume;
     uint32_t holder;              /* stands for the member's session */
     const struct queue_ack *acks; /* by rising offset */

@@ -202,9 +202,17 @@ static int build_tombstones(const struct schedule *s, struct buf *buf, size_t *s
         }
     }
     *size = 0;
-    return rv != 0 || record_builder_empty(&builder)
-               ? rv
-               : record_builder_finish(&builder, &RECORD_BATCH_PLAIN, NULL, &batch, size);
+    if (rv != 0 || record_builder_empty(&builder)) {
+        return rv;
+    }
+    struct record_batch_stamp stamp = RECORD_BATCH_PLAIN;
+    struct codec_scratch scratch;
+
+    stamp.codec = s->partition->settings.codec;
+    codec_scratch_init(&scratch, 0);
+    rv = record_builder_finish(&builder, &stamp, &scratch, &batch, size);
+    codec_scratch_close(&scratch);
+    return rv;
 }
 
 /* The limits for producers do not apply, not even that of a nearly full log (I8): tombstones free space. */

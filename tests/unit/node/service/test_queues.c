@@ -216,7 +216,42 @@ static int send_piece(uint8_t *batch, size_t piece_size, size_t size)
     return run_op(QUEUE_ARRIVE, &ask);
 }
 
-/* Producers cannot write such a batch, but a move does not look into compressed ones. */
+static void unchecked_append_done(struct group_proposal *proposal, int status)
+{
+    assert_int_equal(status, 0);
+}
+
+struct unchecked_append {
+    struct shard_op op;
+    struct partition *partition;
+    struct group_proposal proposal;
+    uint8_t *batch;
+    size_t size;
+};
+
+static void append_unchecked(struct shard *shard, struct shard_op *op)
+{
+    struct unchecked_append *a = container_of(op, struct unchecked_append, op);
+    struct buf *buf = buf_new(shard->set->pool, a->size);
+    struct record_batch_header header;
+
+    memcpy(buf->data, a->batch, a->size);
+    record_batch_set_leader_epoch(buf->data, (int32_t)a->partition->replica.term);
+    assert_int_equal(record_batch_peek(buf->data, a->size, &header), 0);
+    a->proposal.entry = entry_new(ENTRY_BATCH, buf, buf->data, (uint32_t)a->size);
+    a->proposal.entry->base_offset = 0;
+    a->proposal.done = unchecked_append_done;
+    buf_release(buf);
+    assert_int_equal(group_propose(a->partition->replica.group, &a->proposal), 0);
+    assert_int_equal(partition_fsm_inflight(a->partition->fsm, &header, 0), 0);
+    shard_op_complete(op);
+}
+
+static void ignore_op(struct shard_op *op)
+{
+}
+
+/* The first batch of "t". Neither a producer nor a move can write one like it. */
 static void append_batch_that_lacks_a_record(void)
 {
     static const uint8_t value[500];
@@ -233,7 +268,14 @@ static void append_batch_that_lacks_a_record(void)
     b.count++;
     stamp.codec = CODEC_GZIP;
     assert_int_equal(record_builder_finish(&b, &stamp, &scratch, &batch, &size), 0);
-    assert_int_equal(send_piece(batch, size, size), 0);
+    assert_int_equal(send_piece(batch, size, size), ERR_MALFORMED);
+
+    struct partition *p = leader_partition(&topic);
+    struct unchecked_append append = {
+        .op = {.run = append_unchecked, .done = ignore_op}, .partition = p, .batch = batch, .size = size};
+    shards_submit(p->replica.shard->set, p->replica.id, &append.op);
+    door_run(&d, 1000);
+    assert_int_equal(partition_fsm_high_watermark(p->fsm), 2);
     codec_scratch_close(&scratch);
 }
 
@@ -336,13 +378,11 @@ static bool has_grown(void *data)
     return core_last(group_core(log->group)) > log->last;
 }
 
-static void a_limited_discard_is_not_repeated_after_a_lost_response(void **state)
+static void make_five_dead_letters(struct uuid *dead)
 {
-    Cairn__Native__DeadLettersRequest m = CAIRN__NATIVE__DEAD_LETTERS_REQUEST__INIT;
     struct member member;
-    struct uuid dead;
 
-    assert_int_equal(door_create_topic(&d, "dlq.g", 1, 3, &dead), 0);
+    assert_int_equal(door_create_topic(&d, "dlq.g", 1, 3, dead), 0);
     set_topic_config("dlq.g", "errors.deadletterqueue.group.enable", "true");
     set_config("group.g.errors.deadletterqueue.topic.name", "dlq.g");
     set_config("group.g.share.delivery.count.limit", "2");
@@ -356,7 +396,35 @@ static void a_limited_discard_is_not_repeated_after_a_lost_response(void **state
         member_close(&member);
     }
     assert_int_equal(count_letters(), 5);
+}
 
+static void dead_letters_and_retries_get_the_compression_of_their_topics(void **state)
+{
+    Cairn__Native__DeadLettersRequest redrive = CAIRN__NATIVE__DEAD_LETTERS_REQUEST__INIT;
+    struct uuid dead;
+    struct uuid retry;
+
+    set_config("compression.type", "zstd");
+    assert_int_equal(door_create_topic(&d, "g.retry", 1, 3, &retry), 0);
+    set_topic_config("g.retry", "errors.deadletterqueue.group.enable", "true");
+    set_topic_config("g.retry", "compression.type", "gzip");
+    make_five_dead_letters(&dead);
+    assert_int_equal(codec_at(&dead, 0), CODEC_ZSTD);
+
+    redrive.group = TEXT("g");
+    redrive.action = LETTERS_REDRIVE;
+    assert_int_equal(access_call(admin, CALL_DEAD_LETTERS, &redrive.base), 0);
+    door_run(&d, 3000);
+    assert_int_equal(partition_fsm_high_watermark(leader_partition(&retry)->fsm), 5);
+    assert_int_equal(codec_at(&retry, 0), CODEC_GZIP);
+}
+
+static void a_limited_discard_is_not_repeated_after_a_lost_response(void **state)
+{
+    Cairn__Native__DeadLettersRequest m = CAIRN__NATIVE__DEAD_LETTERS_REQUEST__INIT;
+    struct uuid dead;
+
+    make_five_dead_letters(&dead);
     unsigned leader = door_leader(&d, &dead, 0);
     unsigned other = (leader % 3) + 1;
     struct door_conn *c = door_connect_admin(&d, other);
@@ -478,6 +546,7 @@ int main(void)
         TEST(a_record_that_cannot_be_parsed_is_not_skipped),
         TEST(half_a_batch_is_freed_when_its_source_falls_silent),
         TEST(a_redrive_whose_answer_is_dropped_has_an_unknown_outcome),
+        TEST(dead_letters_and_retries_get_the_compression_of_their_topics),
         TEST(a_limited_discard_is_not_repeated_after_a_lost_response),
         TEST(only_partitions_whose_rules_change_are_woken),
         TEST(switching_retries_on_makes_a_group_read_committed),

@@ -225,6 +225,19 @@ static void deleted_topics_hold_deliveries_back(void **state)
     assert_int_equal(status().delivered, 3);
 }
 
+static void delivered_records_and_their_tombstones_get_the_compression_of_their_topics(void **state)
+{
+    const uint32_t records = 200;
+
+    assert_int_equal(configure("s", "compression.type", "zstd", NULL, NULL), 0);
+    assert_int_equal(configure("t", "compression.type", "gzip", NULL, NULL), 0);
+    assert_int_equal(schedule(0, records, 1000), 0);
+    expect_after(SETTLE_MS, records, SCHEDULE_WAIT_NONE);
+    assert_int_equal(codec_at(&topic, 0), CODEC_GZIP);
+    assert_int_equal(partition_fsm_high_watermark(leader_partition(&timers)->fsm), 2 * records);
+    assert_int_equal(codec_at(&timers, records), CODEC_ZSTD);
+}
+
 static void a_delivery_under_way_goes_to_a_new_target(void **state)
 {
     for (int purges = 0; purges <= 1; purges++) {
@@ -317,6 +330,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(a_full_index_refuses_only_new_schedules, set_up, teardown),
         cmocka_unit_test_setup_teardown(the_reported_memory_limit_is_the_one_that_refuses, set_up, teardown),
         cmocka_unit_test_setup_teardown(deleted_topics_hold_deliveries_back, set_up, teardown),
+        cmocka_unit_test_setup_teardown(delivered_records_and_their_tombstones_get_the_compression_of_their_topics,
+                                        set_up, teardown),
         cmocka_unit_test_setup_teardown(a_delivery_under_way_goes_to_a_new_target, set_up, teardown),
         cmocka_unit_test_setup_teardown(clocks_that_jump_ahead_deliver_nothing, set_up, teardown),
         cmocka_unit_test_setup_teardown(a_timer_in_an_ordinary_topic_is_reported, set_up, teardown),
