@@ -31,7 +31,8 @@ def aiokafka(servers, _directory):
 
 
 def clickhouse(servers, directory):
-    return [*python_with("chdb-core==26.12.0"), HERE / "programs/copy_clickhouse.py", servers, "clickhouse", directory]
+    """In chDB 26.12 the Kafka engine never starts its consumer. 26.9 needs Python 3.14 or older."""
+    return [*python_with("chdb-core==26.9.0"), HERE / "programs/copy_clickhouse.py", servers, "clickhouse", directory]
 
 
 def otelcol(servers, _directory):
