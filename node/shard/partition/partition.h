@@ -39,6 +39,7 @@ enum produce_stage {
     PRODUCE_VERIFYING,  /* in partition.verifying, until the coordinator has confirmed its producer's transaction */
     PRODUCE_CONFIRMING, /* it would be refused: a barrier first confirms that this replica still leads */
     PRODUCE_DUPLICATE,  /* in partition.duplicates, until the batch that it repeats is committed */
+    PRODUCE_COMPARING,  /* that batch is committed: it is read back and compared (partition_retry.c) */
     PRODUCE_PROPOSED,   /* in the log, until it is applied or the leadership ends */
     PRODUCE_ENDED       /* it has its result */
 };

@@ -169,6 +169,10 @@ uint32_t partition_produce_max_bytes(const struct partition *p, const struct par
 uint32_t partition_message_max_bytes(const struct partition *p);
 /* Asserts that the batch may go from its present stage to @stage, and has left the list of the old one. */
 void partition_produce_enter(struct partition_produce *produce, enum produce_stage stage);
+void partition_produce_finish(struct partition_produce *produce, int error);
+/* The batch has the sequence numbers of the committed one at produce->base_offset. Acknowledge it if it has the same
+ * records, and refuse it otherwise. */
+void partition_answer_retry(struct partition *p, struct partition_produce *produce);
 void partition_wake_held(struct shard *shard); /* the batches that have waited for the log's cleaner */
 void partition_end_inspected(struct partition *p, int error);
 void partition_drop_inspected(struct shard *shard); /* the node is gone: forget them */

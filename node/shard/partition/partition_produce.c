@@ -24,6 +24,7 @@ void partition_produce_enter(struct partition_produce *produce, enum produce_sta
         [PRODUCE_VERIFYING] = FROM(JUDGING),
         [PRODUCE_CONFIRMING] = FROM(JUDGING),
         [PRODUCE_DUPLICATE] = FROM(JUDGING),
+        [PRODUCE_COMPARING] = FROM(JUDGING) | FROM(DUPLICATE),
         [PRODUCE_PROPOSED] = FROM(JUDGING),
         [PRODUCE_ENDED] = ~(FROM(INSPECTING) | FROM(ENDED)), /* never while the worker reads its bytes */
     };
@@ -380,7 +381,7 @@ static void judged(struct partition *p, struct partition_produce *produce, bool 
         return;
     case PARTITION_DUPLICATE:
         p->replica.shard->stats.duplicates++;
-        finish(produce, 0);
+        partition_answer_retry(p, produce);
         return;
     case PARTITION_DUPLICATE_INFLIGHT:
         p->replica.shard->stats.duplicates++;
@@ -404,6 +405,11 @@ static void judged(struct partition *p, struct partition_produce *produce, bool 
                confirmed);
         return;
     }
+}
+
+void partition_produce_finish(struct partition_produce *produce, int error)
+{
+    finish(produce, error);
 }
 
 void partition_produce_again(struct partition *p, struct partition_produce *produce, int error, bool confirmed)
@@ -706,7 +712,7 @@ void partition_wake_duplicates(struct partition *p)
             finish(produce, ERR_UNKNOWN_OUTCOME);
         } else if (partition_fsm_high_watermark(p->fsm) > produce->base_offset) {
             list_remove(pos);
-            finish(produce, 0);
+            partition_answer_retry(p, produce);
         }
     }
 }

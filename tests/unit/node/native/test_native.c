@@ -358,6 +358,37 @@ static void a_retry_in_flight_is_answered_with_the_original(void **state)
     assert_int_equal(hw, 1);
 }
 
+/* Sends the first batch of producer 9, which has one record. */
+static uint32_t send_first_batch(size_t value_bytes, int64_t timestamp)
+{
+    uint8_t batch[400];
+    size_t size = door_batch(batch, sizeof batch, 9, 0, 0, value_bytes, timestamp);
+
+    return door_send_produce(c, &topic, 0, batch, size, 5000);
+}
+
+static void other_records_with_the_same_sequence_numbers_are_refused(void **state)
+{
+    uint32_t original = send_first_batch(50, 1000);
+    uint32_t other_in_flight = send_first_batch(51, 1000);
+    int64_t offset = -1;
+
+    assert_int_equal(door_wait_produce(c, original, 1000, &offset), 0);
+    assert_int_equal(door_wait_produce(c, other_in_flight, 1000, &offset), ERR_OUT_OF_ORDER_SEQUENCE);
+    assert_int_equal(door_wait_produce(c, send_first_batch(51, 1000), 1000, &offset), ERR_OUT_OF_ORDER_SEQUENCE);
+    assert_int_equal(produce_as(9, 0, 1, &offset), 0);
+    assert_int_equal(offset, 1);
+}
+
+static void a_retry_with_new_timestamps_is_acknowledged(void **state)
+{
+    int64_t offset = -1;
+
+    assert_int_equal(door_wait_produce(c, send_first_batch(50, 1000), 1000, &offset), 0);
+    assert_int_equal(door_wait_produce(c, send_first_batch(50, 2000), 1000, &offset), 0);
+    assert_int_equal(offset, 0);
+}
+
 /* A client sends more than a partition accepts uncommitted, without waiting for answers. No batch may be refused,
  * because it would be sent again after later ones. */
 static void a_fast_client_is_held_back_and_not_refused(void **state)
@@ -505,6 +536,8 @@ int main(void)
         T(sequences_are_judged),
         T(a_batch_that_a_fenced_node_refuses_leaves_no_gap),
         T(a_retry_in_flight_is_answered_with_the_original),
+        T(other_records_with_the_same_sequence_numbers_are_refused),
+        T(a_retry_with_new_timestamps_is_acknowledged),
         T(a_fast_client_is_held_back_and_not_refused),
         T(bad_batches_are_refused_alone),
         T(fetch_knows_what_is_out_of_range),
