@@ -76,9 +76,11 @@ find_program(PROTOC_C protoc-c REQUIRED)
 
 if(NOT CAIRN_CLIENT_ONLY)
     enable_language(CXX)
-    # The programs must run where libstdc++ is older than the compiler. Their copy is hidden from libprotobuf and RE2,
-    # which keep the system's.
-    add_link_options("$<$<LINK_LANG_AND_ID:CXX,GNU>:-static-libstdc++;LINKER:--exclude-libs,libstdc++.a>")
+    if(NOT CAIRN_STATIC)
+        # The programs must run where libstdc++ is older than the compiler. Their copy is hidden from libprotobuf and
+        # RE2, which keep the system's.
+        add_link_options("$<$<LINK_LANG_AND_ID:CXX,GNU>:-static-libstdc++;LINKER:--exclude-libs,libstdc++.a>")
+    endif()
     # Below 0.18 libraft commits entries of earlier terms by counting replicas, which Raft 5.4.2 forbids:
     # acknowledged records can be lost. From 0.22.1 on it has the step API that raft/core drives.
     pkg_check_modules(RAFT IMPORTED_TARGET raft)
