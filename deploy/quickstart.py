@@ -122,7 +122,7 @@ class Cluster:
         while time.monotonic() < deadline:
             self.check_running()
             try:
-                status = json.loads(self.run("cluster", "status", "--json", "--timeout", "2s"))
+                status = json.loads(self.run("cluster", "describe", "--json", "--timeout", "2s"))
                 alive = [n for n in status["nodes"] if n["alive"]]
                 if status["metadata_leader"] != 0 and len(alive) == NODES:
                     return
@@ -364,7 +364,7 @@ The cluster is up: %(bootstrap)s
 Logs and data: %(dir)s
 
     export CAIRN_BOOTSTRAP=%(bootstrap)s
-    %(cairn)s cluster status
+    %(cairn)s cluster describe
     %(cairn)s topic describe %(topic)s
     %(cairn)s consume --topic %(topic)s --count 5 --format '%%p/%%o %%k %%v\\n'
     echo hello | %(cairn)s produce --topic %(topic)s

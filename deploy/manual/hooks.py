@@ -19,15 +19,6 @@ FENCE = re.compile(r"^```(\w*).*\n((?s:.*?)^```)$", re.M)
 LINK = re.compile(r"\[([^]]*)\]\(([^)#\s:]+)(#[^)]*)?\)")
 FOLDER_LIST = re.compile(r'^\[[^]]*\]\((\S+) "list"\)$', re.M)
 LIST_ITEM = re.compile(r"(-|\d+\.) ")
-FORWARDING_PAGE = """<!doctype html>
-<html lang="en">
-<meta charset="utf-8">
-<title>This page has moved</title>
-<script type="module" src="{root}/moved.js"></script>
-<noscript><meta http-equiv="refresh" content="0; url={target}"></noscript>
-<p>This page has <a id="moved" href="{target}">moved</a>.</p>
-"""
-MOVED_SECTION = '<p class="moved" id="{name}">This section has <a href="{target}">moved</a>.</p>\n'
 
 
 def anchor(heading: str, separator: str) -> str:
@@ -48,7 +39,7 @@ def on_config(config: Any) -> None:
 
 
 def on_files(files: Any, config: Any) -> Any:
-    kept = [file for file in files if not file.src_path.endswith((".yml", ".tsv"))]
+    kept = [file for file in files if not file.src_path.endswith(".yml")]
     for header in C_API["HEADERS"]:
         kept.append(File(f"c/{header.stem}.md", config["docs_dir"], config["site_dir"], False))
         kept[-1].abs_src_path = str(header)
@@ -100,33 +91,6 @@ def on_page_content(content: str, **_: Any) -> str:
     return re.sub(r"<(pre|table|p(?=><img))>", r'<\1 tabindex="0">', content).replace("<th></th>", "<td></td>")
 
 
-def write_redirects(site: Path) -> None:
-    moves = {}
-    for line in (SITE / "redirects.tsv").read_text(encoding="utf-8").splitlines():
-        if line and not line.startswith("#"):
-            old, new = (re.sub(r"\.md\b", "", place) for place in line.split("\t"))
-            moves[old] = re.sub(r"(?=#)|$", ".html", new, count=1)
-    (site / "redirects.json").write_text(json.dumps(moves, separators=(",", ":")), encoding="utf-8")
-    for old, new in moves.items():
-        page = site / f"{old}.html"
-        if "#" not in old and not (SITE / f"{old}.md").exists():
-            root = os.path.relpath(site, page.parent)
-            page.write_text(FORWARDING_PAGE.format(root=root, target=f"{root}/{new.partition('#')[0]}?from={old}"))
-
-
-def keep_anchors(site: Path) -> None:
-    """A page keeps the anchors of the sections that have left it, for link checkers and browsers without scripts."""
-    for old, new in json.loads((site / "redirects.json").read_text(encoding="utf-8")).items():
-        path, _, name = old.partition("#")
-        if not name or not (SITE / f"{path}.md").exists():
-            continue
-        page = site / f"{path}.html"
-        text = page.read_text(encoding="utf-8")
-        if f' id="{name}"' not in text:
-            note = MOVED_SECTION.format(name=name, target=f"{os.path.relpath(site, page.parent)}/{new}")
-            page.write_text(text.replace("</main>", note + "</main>"), encoding="utf-8")
-
-
 def shrink_search_index(site: Path) -> None:
     """MkDocs indexes each page as a whole, and again by section. Keep {page: [[anchor, heading, text], ...]}."""
     entries = json.loads((site / "search/search_index.json").read_text(encoding="utf-8"))["docs"]
@@ -142,8 +106,6 @@ def shrink_search_index(site: Path) -> None:
 
 def on_post_build(config: Any) -> None:
     site = Path(config["site_dir"])
-    write_redirects(site)
-    keep_anchors(site)
     shrink_search_index(site)
     shutil.copy(HERE.parents[1] / "node/http/console/icon.svg", site)
     for sitemap in site.glob("sitemap.xml*"):  # It is empty without a public address, and has the time of the build.

@@ -121,7 +121,7 @@ def add_partitions(admin: Admin) -> None:
 def delete_records(admin: Admin) -> None:
     """deletes all records of a topic, or all but the last two seconds"""
     topic = admin.any_topic()
-    which = admin.rng.choice((["--all"], ["--before-time", "2s"]))
+    which = admin.rng.choice((["--all"], ["--time", "-2s"]))
     for p in admin.run("topic", "delete-records", topic.name, *which)["partitions"]:
         admin.record("skip", topic.id, group=None, partition=p["partition"], offsets=[0, p["log_start"]])
 

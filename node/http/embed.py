@@ -7,13 +7,11 @@ import hashlib
 import pathlib
 import re
 import sys
-import urllib.parse
 import zlib
 
 HERE = pathlib.Path(__file__).resolve().parent
 TYPES = {".html": "text/html", ".css": "text/css", ".js": "text/javascript", ".json": "application/json",
          ".svg": "image/svg+xml", ".png": "image/png"}
-FORWARDS_TO = re.compile(r'<a id="moved" href="([^"]*)"')
 ESCAPED = [chr(b) if 32 <= b < 127 and chr(b) not in '"\\?' else "\\%03o" % b for b in range(256)]
 TOKEN = re.compile(r"""'(\\.|[^'\\])*'|"(\\.|[^"\\])*"|//.*|[\w$]+|[\s\S]""")
 REGEX = re.compile(r"//.*|/(\\.|\[(\\.|[^]\\])*]|[^/\\])+/\w*")
@@ -27,9 +25,7 @@ def row(path, data):
     packed = zlib.compress(data, 9)
     text = "".join('\n     "%s"' % "".join(ESCAPED[b] for b in packed[at:at + 64]) for at in range(0, len(packed), 64))
     etag = hashlib.sha256(data).hexdigest()[:16]
-    moved = FORWARDS_TO.search(data.decode(errors="replace"))
-    location = '"%s"' % urllib.parse.urljoin(path, moved[1]) if moved else "NULL"
-    return '    {"%s", "%s", "\\"%s\\"", %s,%s,\n     %d, %d},\n' % (path, kind, etag, location, text, len(packed), len(data))
+    return '    {"%s", "%s", "\\"%s\\"",%s,\n     %d, %d},\n' % (path, kind, etag, text, len(packed), len(data))
 
 
 def shrink_script(source):

@@ -94,9 +94,6 @@ static unsigned status_of(const struct http_file *file, struct MHD_Connection *c
     if (strcmp(file->path, NOT_FOUND_PATH) == 0) {
         return MHD_HTTP_NOT_FOUND;
     }
-    if (file->location != NULL) {
-        return MHD_HTTP_MOVED_PERMANENTLY;
-    }
     return header_contains(connection, MHD_HTTP_HEADER_IF_NONE_MATCH, file->etag) ? MHD_HTTP_NOT_MODIFIED : MHD_HTTP_OK;
 }
 
@@ -111,7 +108,6 @@ struct MHD_Response *http_file_response(const struct http_file *file, struct MHD
         {MHD_HTTP_HEADER_VARY, MHD_HTTP_HEADER_ACCEPT ", " MHD_HTTP_HEADER_ACCEPT_ENCODING},
         {MHD_HTTP_HEADER_CONTENT_ENCODING, sends_packed ? "deflate" : NULL},
         {MHD_HTTP_HEADER_ETAG, file->etag},
-        {MHD_HTTP_HEADER_LOCATION, file->location},
     };
     struct MHD_Response *response =
         sends_packed ? MHD_create_response_from_buffer(file->packed_size, (void *)(uintptr_t)file->packed,

@@ -14,8 +14,7 @@ struct http_file {
     const char *path; /* "/style.css"; NULL ends a table */
     const char *type;
     const char *etag; /* with its quotes */
-    const char *location; /* where the page has moved to; NULL: it has not */
-    const char *packed;   /* in zlib's format */
+    const char *packed; /* in zlib's format */
     size_t packed_size;
     size_t size;
 };

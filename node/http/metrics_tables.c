@@ -69,13 +69,6 @@ const struct metrics_row metrics_shard_rows[] = {
     COUNTER(shard_stats, group_sessions_expired, "group_sessions_expired_total",
             "Members that were removed from their consumer group after the session timeout."),
     COUNTER(shard_stats, group_commits, "group_commits_total", "Requests of consumer groups that committed offsets."),
-    /* Second names, which dashboards use. */
-    GAUGE32(shard_stats, consumer_group_members, "consumer_group_members", "The same as cairn_group_members."),
-    COUNTER(shard_stats, group_rebalances, "consumer_group_rebalances_total",
-            "The same as cairn_group_rebalances_total."),
-    COUNTER(shard_stats, group_sessions_expired, "consumer_group_sessions_expired_total",
-            "The same as cairn_group_sessions_expired_total."),
-    COUNTER(shard_stats, group_commits, "consumer_group_commits_total", "The same as cairn_group_commits_total."),
 };
 ROWS(shard);
 

@@ -102,7 +102,7 @@ def conditions(s):
             same("looked at", last["looked"], last["total"])
         if options is not None:
             same(options, s.read("orders", "--newest-first " + options), wanted)
-    same("--cursor", [r for _ in range(2) for r in s.read("orders", "--since 1d --cursor place -n 7")], everything[:-15:-1])
+    same("--cursor", [r for _ in range(2) for r in s.read("orders", "--time -1d --cursor place -n 7")], everything[:-15:-1])
     same("with a schema", [json.loads(r["value"])["id"] for r in s.read("payments", "--schema --field amount=7")], ["pay_7"])
 
 

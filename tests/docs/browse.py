@@ -1,14 +1,11 @@
 #!/usr/bin/env python3
-"""Reads the manual in Chromium, as a node serves it: search, old addresses, both themes and a phone's width.
+"""Reads the manual in Chromium, as a node serves it: search, both themes and a phone's width.
 
 browse.py BUILD_DIR [SCREENSHOT_DIR]
 """
 
-import functools
-import http.server
 import re
 import sys
-import threading
 from pathlib import Path
 
 ROOT = Path(__file__).resolve().parents[2]
@@ -54,14 +51,6 @@ NAMES = {
     "node_down": "findings/node_down.html",
     "NotEnoughReplicasException": "reference/kafka-errors.html#producer-errors",
 }
-OLD_ADDRESSES = {
-    "tls": "protect/tls.html",
-    "build#release-files": "run/from-source.html#release-files",
-    "compaction": "build/retention.html#log-compaction",
-    "kafka-compatibility#apis-and-versions": "reference/kafka-apis.html",
-    "start/releases#release-020": "reference/earlier-releases.html#release-020",
-    "releases#what-you-will-notice-in-040": "reference/earlier-releases.html#changes-of-behavior-in-040",
-}
 LOOKS = [
     ("index", "light", 1280),
     ("build/queues", "dark", 1280),
@@ -104,25 +93,6 @@ def answers_tasks(scene, browser):
     browser.check_log()
 
 
-def follows_old_addresses(browser, root, suffix):
-    for old, new in OLD_ADDRESSES.items():
-        browser.get(root + re.sub("(?=#)|$", suffix, old, count=1))
-        arrives_at(browser, root + new)
-    browser.check_log()
-
-
-def redirects(scene, browser, build):
-    with scene.open("/docs/tls") as response:
-        same("the redirect", (response.status, response.headers["Location"]), (301, "/docs/protect/tls.html?from=tls"))
-    follows_old_addresses(browser, browser.home + "/docs/", "")
-    handler = functools.partial(http.server.SimpleHTTPRequestHandler, directory=build / "node")
-    handler.func.log_message = lambda *_: None
-    with http.server.ThreadingHTTPServer(("127.0.0.1", 0), handler) as server:
-        threading.Thread(target=server.serve_forever, daemon=True).start()
-        follows_old_addresses(browser, f"http://127.0.0.1:{server.server_port}/manual/", ".html")
-        server.shutdown()
-
-
 def looks_right(browser, axe, screenshots):
     """Chromium logs whatever the Content-Security-Policy blocks, which includes any request to another host."""
     for page, scheme, width in LOOKS:
@@ -156,7 +126,6 @@ def main():
         lists_all_metrics(scene)
         with Browser(scene) as browser:
             answers_tasks(scene, browser)
-            redirects(scene, browser, build)
             looks_right(browser, axe_source(build), sys.argv[2:])
 
 

@@ -14,7 +14,6 @@ from pathlib import Path
 sys.path.append(str(Path(__file__).resolve().parents[1]))
 
 from cairntest import check, say
-from compat import recorded_lines
 
 # A word that means the same as the standard one. The parser may accept it, but the help must not show it.
 VERBS = {
@@ -149,17 +148,8 @@ def other_spellings(cairn):
             shown = set(re.findall(r"--[a-z-]+", cairn.run(name + " --help").stdout)) | cairn.offers(name + " --")
             check(not hidden & shown, f"{name} shows {hidden & shown}")
     check(cairn.offers("restore s") == set() and cairn.offers("restore d") == {"describe"}, "completion of verbs")
-    for line in (
-        "consume --sin 1h",
-        "consume --tim 1s",
-        "topic create --val",
-        "rebalance apply --det",
-        "group reset-offsets --exec",
-        "mirror promote --wait",
-        "mirror promote --wait 30s",
-    ):
+    for line in "group reset-offsets --exec", "mirror promote --wait", "mirror promote --wait 30s":
         cairn.run(line + " --help")
-    check("--timeout:" in cairn.run("consume t --tim never", 2).stderr, "--tim no longer means --timeout")
     check("one mirror" in cairn.run("mirror promote old --wait never", 2).stderr, "--wait takes any word")
 
 
@@ -209,38 +199,24 @@ def no_dangerous_suggestions(cairn):
     check({"acl allow", "topic delete"} <= commands and not suggested("acl allow u --alll t"), "what widens or deletes")
 
 
-def released_abbreviations():
-    """Yields the command, an abbreviation that a release accepted, its option, and whether that takes a value."""
-    for steps in recorded_lines.read().values():
-        lines, released = steps["programs"], {}
-        for name, option in re.findall(r"(?m)^flag (.*) --([\w-]+)$", "\n".join(sorted(lines))):
-            released.setdefault(name, set()).add(option)
-        for name, options in released.items():
-            for option in options:
-                takes_value = f"flag {name} --{option} takes a value" in lines
-                for short in (option[:n] for n in range(1, len(option))):
-                    if sum(other.startswith(short) for other in options) == 1:
-                        yield name, short, option, takes_value
-
-
 def abbreviations(cairn):
-    """Tries only those with which another option now begins. The error for a wrong value names the chosen option."""
-    common = {"help", *(o["name"] for o in json.loads(cairn.run("help --json").stdout)["options"])}
-    options = {
-        name: common | {spelling for o in c["options"] for spelling in (o["name"], *o["aliases"])}
-        for c in cairn.table
-        for name in (c["name"], *c["aliases"])
-    }
-    contested = {c for c in released_abbreviations() if sum(o.startswith(c[1]) for o in options[c[0]]) > 1}
-    check(("mirror create", "excl", "exclude", True) in contested, f"the releases were not read: {contested}")
-    for name, short, option, takes_value in sorted(contested):
-        if option == "help":
-            cairn.run(f"{name} --{short}")
-        elif short != "time":  # Its value decides; command_habits.py tests that.
-            said = cairn.run(f"{name} --{short}{'' if takes_value else '=1'}", 2).stderr
-            wanted = rf"--{option} (needs a|takes no) value"
-            check(re.search(wanted, said), f"{name} --{short} was --{option}; see later_options in args.c: {said}")
-    cairn.run("mirror create m --excl a --exclude-groups b --excl=c --help")
+    """An option may be shortened while only one option begins like that."""
+    cairn.run("topic create --dry --help")
+    for line in "consume t --tim 1s", "mirror create m --excl a", "topic create t --part 3", "produce t --key :":
+        check("is not an option" in cairn.run(line, 2).stderr, f"{line} is ambiguous")
+
+
+def removed_names(cairn):
+    for line in (
+        "consume t --since 1h",
+        "dead list g --since 1h",
+        "rebalance apply --detach",
+        "topic alter t --validate-only",
+        "topic create t --validate-only",
+        "topic delete-records t --before-time 1h",
+    ):
+        check("is not an option" in cairn.run(line, 2).stderr, f"{line} must be refused")
+    check("cairn role revoke" in cairn.run("role remove r u", 2).stderr, "role remove must name its successor")
 
 
 def help_texts(cairn):
@@ -282,7 +258,7 @@ def json_errors(cairn):
 def main(build):
     with tempfile.TemporaryDirectory() as home:
         cairn = Command(build, home)
-        cases = names, other_spellings, guesses, no_dangerous_suggestions, abbreviations, help_texts
+        cases = names, other_spellings, guesses, no_dangerous_suggestions, abbreviations, removed_names, help_texts
         for case in *cases, output_json, json_errors:
             case(cairn)
             say(case.__name__)

@@ -176,7 +176,7 @@ def groups(u):
 
 
 def configs(u):
-    u.run("topic alter hostile --replication 1 --validate-only", "could be altered")
+    u.run("topic alter hostile --replication 1 --dry-run", "could be altered")
     u.run("topic alter hostile --re 1 --partition 2 --w --o json --dry-run", '"altered": false')
     u.run("topic alter hostile --once-by key --window 1h --refuse -c retention.ms=30d")
     for setting in "once.by=key", "once.window.ms=3600000", "once.repeat=refuse", "retention.ms=2592000000":

@@ -193,7 +193,7 @@ def dead_letters(s):
     equal([letter[k] for k in ("key", "value", "trace", "group", "original_topic", "attempts", "__dlq.errors.offset")],
           ["b", "v", "t", s.name, s.name, "1", "1"])
     for line, says in [("list @ --until 1h", "0 dead"), ("list @ --reason other", "0 dead"), ("show @ --key a", "trace: t"),
-                       ("redrive @ --since 1h --dry-run", "3 dead"), ("discard @ --letter 0/1 --yes", "1 dead"),
+                       ("redrive @ --time -1h --dry-run", "3 dead"), ("discard @ --letter 0/1 --yes", "1 dead"),
                        ("redrive @ --reason rejected", "2 dead"), ("redrive @", "0 dead"), ("list @", "0 dead")]:
         s.cairn("dead " + line, says=says)
     equal([(r["key"], len(r["value"]), r["attempts"]) for r in s.read("@.retry", 2)], [("a", 1, "0"), ("c", 900000, "0")])

@@ -99,7 +99,7 @@ def other_threads_and_nodes(cluster, node, issuer):
     wait_until("the block", lambda: console.ask("", method="GET", target="/api/v1/acls").all("status") == [403], 60)
     cluster.cairn("acl revoke ann --deny --all cluster")
     block = "ida", ["ops"], "acl deny ida --alter cluster --host 127.0.0.0/8"
-    for user, roles, change in ("ann", ["crew"], "role add temps ann"), ("eve", [], "role remove crew eve"), block:
+    for user, roles, change in ("ann", ["crew"], "role add temps ann"), ("eve", [], "role revoke crew eve"), block:
         with Kafka(node) as client:
             client.bearer(issuer.token(user, **claiming(roles)))
             delegate(client, web)
@@ -281,7 +281,7 @@ def roles_in_copies(env):
         standby.begin()
         reported(standby, '"groups" at the source and "teams" here')
         for line in (
-            "role remove crew eve",
+            "role revoke crew eve",
             "user delete bob",
             "role add temps ann",
             "acl revoke --role temps --deny --write t",
@@ -289,7 +289,7 @@ def roles_in_copies(env):
             source.cairn(line)
         wait_until("the changes follow", lambda: state(standby) == state(source), 60, 0.2)
         standby.cairn("mirror promote m --wait 120s")
-        standby.cairn("role remove ops olga")
+        standby.cairn("role revoke ops olga")
         source.cairn(f"mirror reverse m --from {standby.kafka_bootstrap()} --source {standby.bootstrap()}")
         same("after a reversal", state(source), state(standby))
 

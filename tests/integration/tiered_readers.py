@@ -16,7 +16,7 @@ READS = [
     "consume @ --json --partition 0 --from 77 --count 3",
     "consume @ --json --key k17 --key k101",
     "consume @ --json --newest-first --count 70",
-    "consume @ --json --since 2026-01-01T00:00:50Z --until 2026-01-01T00:01:10Z",
+    "consume @ --json --time 2026-01-01T00:00:50Z --until 2026-01-01T00:01:10Z",
     "group reset-offsets other --topic @ --to-datetime 2026-01-01T00:01:00Z --json",
 ]
 

@@ -64,7 +64,7 @@ def what_operators_see(cairn):
 
 def lookup_without_bucket(cairn, folder):
     hidden = folder.rename(folder.with_name("hidden"))
-    words = ("topic", "delete-records", "events", "--before-time", "2020-01-01T00:00:00Z", "--dry-run")
+    words = ("topic", "delete-records", "events", "--time", "2020-01-01T00:00:00Z", "--dry-run")
     hint = "can its bucket be read?"
     wait_until("the error names the bucket", lambda: hint in cairn.run(*words, timeout="2s").stderr, LIMIT_S, 0.2)
     hidden.rename(folder)

@@ -32,7 +32,7 @@ struct arg {
     enum arg_kind kind;
     size_t offset;     /* of the value in the command's struct */
     const char *value; /* the name of the value in the help; NULL: it takes none */
-    const char *help;  /* NULL: another spelling of the row above, which the help and completion do not show */
+    const char *help;  /* NULL: Kafka's or rpk's spelling of the row above; not in the help or completion */
     bool dangerous;    /* it destroys more, grants more or skips a safeguard, so it is never suggested */
 };
 #define ARG_DANGEROUS true /* ends the row of such an option. --yes needs no mark */
@@ -54,9 +54,8 @@ struct command {
     const char *examples; /* lines that work as they are; a test runs the first one */
     const char *notes;    /* other things to know; may be NULL */
     const char *confirm;  /* "Delete topic": for cli_confirm_if_wanted(); NULL: it destroys nothing */
-    bool confirm_always;  /* it has asked since its first release, so it uses cli_confirm_at_terminal() instead */
+    bool confirm_always;  /* it asks at every terminal, so it uses cli_confirm_at_terminal() instead */
     bool dangerous;       /* it destroys or grants something, so it is never suggested; @confirm implies that */
-    bool time_limits_change; /* --time selects what it changes for good, so it never abbreviates --timeout */
     const struct arg *args;
     int (*run)(struct cli *cli, const struct command *command, int argc, char **argv);
 };

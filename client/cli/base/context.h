@@ -31,7 +31,6 @@ struct cli {
     bool json_output_only; /* -o json, which unlike --json says nothing about the input */
     uint32_t timeout_ms;
     bool timeout_given;                    /* by the user */
-    const char *timeout_like_time;         /* its value, if it was abbreviated to --time or less */
     bool colour_out;                       /* stdout is a terminal */
     bool terminal_err;                     /* stderr is a terminal, so progress is shown there */
     const struct command *const *commands; /* all of them; ends with NULL */

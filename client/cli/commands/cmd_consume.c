@@ -72,7 +72,6 @@ static const struct arg consume_table[] = {
      "only records whose fields match, such as 'items[0].price>5 and (status=PAID or name=~^A)'"},
     {"time", 0, ARG_TEXT, offsetof(struct consume_args, search.since), "TIME",
      "only records of this time or later: 2026-01-31T12:00:00[Z|+01:00], or an age: -90s, -15m, -12h, -7d"},
-    {"since", 0, ARG_TEXT, offsetof(struct consume_args, search.since), "TIME", NULL},
     {"until", 0, ARG_TEXT, offsetof(struct consume_args, search.until), "TIME", "only records of this time or earlier"},
     {"before", 0, ARG_TEXT, offsetof(struct consume_args, search.before), "OFFSET", "only records before this offset"},
     {"newest-first", 0, ARG_FLAG, offsetof(struct consume_args, search.newest_first), NULL,

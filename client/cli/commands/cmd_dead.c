@@ -36,7 +36,6 @@ static const struct arg args[] = {
     {"topic", 0, ARG_TEXT, offsetof(struct dead_args, topic), "NAME", "only those that came from this topic"},
     {"time", 0, ARG_TEXT, offsetof(struct dead_args, since), "TIME",
      "last failure at this time or later: 2026-03-01T12:00:00Z, or an age: -15m, -2h, -7d"},
-    {"since", 0, ARG_TEXT, offsetof(struct dead_args, since), "TIME", NULL},
     {"until", 0, ARG_TEXT, offsetof(struct dead_args, until), "TIME", "last failure before this time"},
     {"letter", 0, ARG_TEXT, offsetof(struct dead_args, letter), "P/OFFSET",
      "only this dead letter, as shown by dead list"},
@@ -448,7 +447,6 @@ const struct command command_dead_describe = {
 
 const struct command command_dead_redrive = {
     .name = "dead redrive",
-    .time_limits_change = true,
     .summary = "Redeliver dead letters to their group",
     .operands = "GROUP",
     .examples = "  cairn dead redrive billing --reason timeout --dry-run\n  cairn dead redrive billing\n",
@@ -464,7 +462,6 @@ const struct command command_dead_redrive = {
 const struct command command_dead_discard = {
     .name = "dead discard",
     .dangerous = true,
-    .time_limits_change = true,
     .summary = "Discard dead letters without retrying them",
     .operands = "GROUP",
     .examples = "  cairn dead discard billing --until 7d --dry-run\n  cairn dead discard billing --key order-7 --yes\n",

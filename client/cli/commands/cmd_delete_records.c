@@ -21,7 +21,6 @@ static const struct arg records_table[] = {
      "delete the records with lower offsets"},
     {"time", 0, ARG_TEXT, offsetof(struct records_args, before_time), "TIME",
      "delete the records before the first one of this time or later: 2026-01-31T12:00:00Z, or an age such as -7d"},
-    {"before-time", 0, ARG_TEXT, offsetof(struct records_args, before_time), "TIME", NULL},
     {"all", 0, ARG_FLAG, offsetof(struct records_args, all), NULL, "delete all records that are there now",
      ARG_DANGEROUS},
     {"partition", 'p', ARG_LIST, offsetof(struct records_args, partitions), "N",
@@ -206,7 +205,6 @@ static int run_delete_records(struct cli *cli, const struct command *command, in
 const struct command command_topic_delete_records = {
     .name = "topic delete-records",
     .dangerous = true,
-    .time_limits_change = true,
     .summary = "Delete a topic's oldest records, or all of them, and keep the topic",
     .operands = "NAME",
     .examples = "  cairn topic delete-records orders --time -7d\n"

@@ -623,17 +623,6 @@ static bool has_keys(const struct produce *p)
     return p->args->delimiter != NULL || p->args->fixed_key != NULL || p->json;
 }
 
-/* --key has been an abbreviation of --key-delimiter since the first release, but in other tools it sets the key. */
-static void warn_of_key(int operands, char **argv)
-{
-    for (int i = 1; i < operands; i++) {
-        if (strcmp(argv[i], "--key") == 0 || strncmp(argv[i], "--key=", strlen("--key=")) == 0) {
-            fprintf(stderr, "cairn: warning: --key is short for --key-delimiter; to set the key, write -k KEY\n");
-            return;
-        }
-    }
-}
-
 /* Finds out whether the lines are text or JSON, and how a key ends. Returns EXIT_OK, or EXIT_USAGE after it has printed
  * the error. */
 static int input_parse(struct produce *p, const struct command *command)
@@ -780,7 +769,6 @@ static int run_produce(struct cli *cli, const struct command *command, int argc,
         return cli_usage(command, "--include-erased needs --replay");
     }
     replay.included_erased = a.included_erased;
-    warn_of_key(operands, argv);
     a.input = a.replay ? "json" : a.input;
     if (a.topic == NULL && !a.replay) {
         return cli_usage(command, "--topic is missing: which topic?");

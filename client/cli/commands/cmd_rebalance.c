@@ -298,7 +298,6 @@ static const struct arg apply_table[] = {
     {"concurrency", 0, ARG_U32, offsetof(struct rebalance_args, pace.concurrency), "N", MOVES_CONCURRENCY_HELP},
     {"no-wait", 0, ARG_FLAG, offsetof(struct rebalance_args, no_wait), NULL,
      "start the moves, and do not wait for them"},
-    {"detach", 0, ARG_FLAG, offsetof(struct rebalance_args, no_wait), NULL, NULL},
     ARG_DEFAULT_WAIT(offsetof(struct rebalance_args, no_wait)),
     {"dry-run", 0, ARG_FLAG, offsetof(struct rebalance_args, dry_run), NULL, "only show which moves would be skipped"},
     {"wide", 0, ARG_FLAG, offsetof(struct rebalance_args, wide), NULL, WIDE_HELP},

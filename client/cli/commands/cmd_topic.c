@@ -27,7 +27,6 @@ static const struct arg create_table[] = {
      "do nothing if the topic exists already"},
     {"dry-run", 0, ARG_FLAG, offsetof(struct create_args, validate_only), NULL,
      "only check whether the topic could be created"},
-    {"validate-only", 0, ARG_FLAG, offsetof(struct create_args, validate_only), NULL, NULL},
     {0},
 };
 

@@ -55,7 +55,6 @@ static const struct arg alter_table[] = {
     ARG_DEFAULT_NO_WAIT(offsetof(struct alter_args, wait)),
     {"yes", 'y', ARG_FLAG, offsetof(struct alter_args, yes), NULL, "do not ask before records or replicas are removed"},
     {"dry-run", 0, ARG_FLAG, offsetof(struct alter_args, dry_run), NULL, "only check whether the change is possible"},
-    {"validate-only", 0, ARG_FLAG, offsetof(struct alter_args, dry_run), NULL, NULL},
     {0},
 };
 

@@ -1,7 +1,6 @@
 #include "client/cli/parser/args.h"
 
 #include <getopt.h>
-#include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -62,46 +61,6 @@ static const struct arg operand_args[][2] = {{{"topic", 0, ARG_TEXT, 0, "NAME", 
 /* `-o json`, as in kubectl. The second row is for commands that have their own -o. */
 static const struct arg output_args[][2] = {{{"output", 'o', ARG_TEXT, 0, "json", ""}},
                                             {{"output", 0, ARG_TEXT, 0, "json", ""}}};
-
-/* Options that share their first letters with an option of an earlier release, which keeps its abbreviations.
- * tests/integration/command_pattern.py names the rows that are missing. */
-static const struct {
-    const char *command; /* the beginning of its name */
-    unsigned release;    /* the option's first: 1 is the second release of tests/compat, and so on */
-    const char *options;
-} later_options[] = {
-    {"", 1, " profile "},
-    {"consume", 1, " before cursor header "},
-    {"produce", 1, " key-optional key-schema "},
-    {"topic create", 1, " partitioner "},
-    {"partition list", 2, " topic "},
-    {"produce", 2, " header "},
-    {"topic delete", 2, " purge "},
-    {"", 3, " time "},
-    {"dead", 3, " schema "},
-    {"mirror", 3, " exclude-groups no-quotas no-registry sync-acls sync-quotas "},
-    {"produce", 3, " deliver-after deliver-at "},
-    {"restore", 3, " allow-plaintext exclude "},
-    {"acl", 4, " require-all role "},
-    {"apply", 4, " adopt authoritative "},
-    {"mirror", 4, " role-acls "},
-    {"user", 4, " require-all "},
-    {"", 5, " avro-bytes output "},
-    {"cluster check", 5, " no-probes require-listener "},
-    {"mirror switchover", 5, " max-pause strict "},
-    {"partition move", 5, " dir from-dir node shard "},
-    {"consume", 6, " key-format "},
-    {"mirror replay", 6, " include-erased "},
-    {"partition move", 7, " force "},
-    {"produce", 7, " include-erased "},
-    {"erase", 6, " fail-if-none request skip-scan until "},
-    {"rebalance apply", 7, " wide "},
-    {"group list", 7, " topic "},
-    {"topic alter", 7, " once-by partitioner refuse replication-factor window "},
-    {"rebalance plan", 7, " topic "},
-    {"topic alter", 8, " group keep-order producer-wait release "},
-    {"group retries", 8, " from from-group topic "},
-};
 
 bool arg_has_alias(const struct arg *arg, const struct arg_alias *alias)
 {
@@ -241,85 +200,6 @@ static void aliases_add(struct slot *slots, size_t *count, int argc, char **argv
     }
 }
 
-/* Whether the value of --time is a duration that --timeout accepts. */
-static bool time_is_timeout(int argc, char **argv)
-{
-    for (int i = 1; i < argc; i++) {
-        const char *value = strncmp(argv[i], "--time=", strlen("--time=")) == 0 ? strchr(argv[i], '=') + 1 : NULL;
-        int64_t ms;
-
-        value = strcmp(argv[i], "--time") == 0 && i + 1 < argc ? argv[i + 1] : value;
-        if (value != NULL && units_duration(value, 1000, &ms) && ms <= INT32_MAX) {
-            return true;
-        }
-    }
-    return false;
-}
-
-/* --time with a duration remains an abbreviation of --timeout in the commands that were released with another spelling
- * for a time, which is the next row of their table. */
-static void time_hide(struct slot *slots, size_t *count, int argc, char **argv)
-{
-    const struct slot *time = slot_named(slots, *count, "time");
-
-    if (time == NULL) {
-        return;
-    }
-    if (time->arg[1].help == NULL && time_is_timeout(argc, argv)) {
-        --*count;
-        slots[time - slots] = slots[*count];
-    }
-}
-
-/* Notes the option that getopt has just returned, if it is --timeout in a spelling that also fits --time. */
-static void timeout_note(const struct slot *slot, char **argv)
-{
-    if (strcmp(slot->arg->name, "timeout") == 0) {
-        const char *typed = argv[optarg == argv[optind - 1] ? optind - 2 : optind - 1];
-
-        if (strcspn(typed, "=") <= strlen("--time")) {
-            ((struct cli *)slot->base)->timeout_like_time = optarg;
-        }
-    }
-}
-
-static const struct arg *arg_named(const struct command *command, const char *name)
-{
-    for (const struct arg *arg = command->args; arg != NULL && arg->name != NULL; arg++) {
-        if (strcmp(arg->name, name) == 0) {
-            return arg;
-        }
-    }
-    return NULL;
-}
-
-static bool has_text(const struct command *command, const void *target, const char *name)
-{
-    const struct arg *arg = arg_named(command, name);
-
-    return arg != NULL && *(const char *const *)((const uint8_t *)target + arg->offset) != NULL;
-}
-
-/* Whoever meant an age would get no filter at all. Returns false after an error. */
-static bool timeout_check(const struct cli *cli, const struct command *command, const void *target)
-{
-    const char *value = cli->timeout_like_time;
-
-    if (value == NULL || arg_named(command, "time") == NULL) {
-        return true;
-    }
-    const char *unit = units_number(value, &(uint64_t){0}) ? "s" : ""; /* an age needs one */
-    if (command->time_limits_change && !has_text(command, target, "time") &&
-        !has_text(command, target, "before-offset")) {
-        (void)cli_usage(command, "--time %s is ambiguous: write --time -%s%s for that long ago, or --timeout %s", value,
-                        value, unit, value);
-        return false;
-    }
-    (void)fprintf(stderr, "cairn: warning: --time %s is short for --timeout %s; for that long ago, write --time -%s%s\n",
-                  value, value, value, unit);
-    return true;
-}
-
 /* getopt takes an optional value only after "=". */
 static char *duration_take(int argc, char **argv)
 {
@@ -366,54 +246,9 @@ static void tables_make(const struct slot *slots, size_t count, struct option *l
         }
     }
     longs[count] = (struct option){.name = "help", .val = 'h'};
+    longs[count + 1] = (struct option){0};
     *letters++ = 'h';
     *letters = '\0';
-}
-
-static unsigned option_release(const struct command *command, const char *name)
-{
-    char word[NAME_SIZE + 2];
-
-    (void)snprintf(word, sizeof word, " %s ", name);
-    for (size_t i = 0; command != NULL && i < sizeof later_options / sizeof later_options[0]; i++) {
-        if (begins(command->name, later_options[i].command) && strstr(later_options[i].options, word) != NULL) {
-            return later_options[i].release;
-        }
-    }
-    return 0;
-}
-
-/* Gives getopt a row for each abbreviation in @argv that would be ambiguous only because of later options. @longs has
- * @count rows, and room for ARGS_MAX more. */
-static void abbreviations_add(const struct command *command, struct option *longs, size_t count,
-                              char (*names)[NAME_SIZE], int argc, char **argv)
-{
-    size_t added = 0;
-
-    for (int i = 1; i < argc && added < ARGS_MAX; i++) {
-        const struct option *oldest = NULL;
-        unsigned first = UINT_MAX;
-        bool known = false;
-
-        if (!begins(argv[i], "--")) {
-            continue;
-        }
-        (void)snprintf(names[added], NAME_SIZE, "%.*s", (int)strcspn(argv[i] + 2, "="), argv[i] + 2);
-        for (size_t k = 0; k < count + added; k++) {
-            known = known || strcmp(longs[k].name, names[added]) == 0;
-            if (k < count && begins(longs[k].name, names[added]) && option_release(command, longs[k].name) <= first) {
-                unsigned release = option_release(command, longs[k].name);
-
-                oldest = release < first ? &longs[k] : NULL;
-                first = release;
-            }
-        }
-        if (!known && oldest != NULL) {
-            longs[count + added] = (struct option){names[added], oldest->has_arg, NULL, oldest->val};
-            added++;
-        }
-    }
-    longs[count + added] = (struct option){0};
 }
 
 /* The row that the help shows for @arg. */
@@ -488,8 +323,7 @@ static void option_refused(const struct command *command, const struct slot *slo
 static enum args_result slots_parse(const struct command *command, struct slot *slots, size_t count, int argc,
                                     char **argv, bool first)
 {
-    struct option longs[2 * ARGS_MAX + 1];
-    char abbreviations[ARGS_MAX][NAME_SIZE];
+    struct option longs[ARGS_MAX + 1];
     char letters[2 * ARGS_MAX + 4];
     size_t begin = 0;
     int value;
@@ -498,10 +332,8 @@ static enum args_result slots_parse(const struct command *command, struct slot *
         letters[begin++] = '+'; /* stop at the first word that is not an option */
     }
     letters[begin++] = ':'; /* getopt then returns a code of its own for a missing value */
-    time_hide(slots, &count, argc, argv);
     aliases_add(slots, &count, argc, argv);
     tables_make(slots, count, longs, letters + begin);
-    abbreviations_add(command, longs, count + 1, abbreviations, argc, argv); /* with --help */
     optind = 0; /* glibc: start from the beginning, because the way of parsing may have changed */
     opterr = 0;
     while ((value = getopt_long(argc, argv, letters, longs, NULL)) != -1) {
@@ -515,7 +347,6 @@ static enum args_result slots_parse(const struct command *command, struct slot *
             return ARGS_ERROR;
         }
         slot = slot_find(slots, count, value);
-        timeout_note(slot, argv);
         if (slot->alias != NULL && slot->alias->value != NULL) {
             optarg = (char *)(uintptr_t)slot->alias->value;
         }
@@ -571,9 +402,6 @@ enum args_result args_parse(struct cli *cli, const struct command *command, int 
     result = slots_parse(command, slots, count, argc, argv, false);
     if (result != ARGS_OK) {
         return result;
-    }
-    if (!timeout_check(cli, command, target)) {
-        return ARGS_ERROR;
     }
     if (named != NULL) {
         argv[--optind] = named; /* the place of an option that was read */

@@ -5,19 +5,6 @@
 #define NAME_SIZE 64
 
 const struct command_alias command_aliases[] = {
-    /* The names in earlier releases. */
-    {"backup status", "backup describe"},
-    {"cluster status", "cluster describe"},
-    {"config get", "config describe"},
-    {"config set", "config alter"},
-    {"dead show", "dead describe"},
-    {"mirror status", "mirror describe"},
-    {"mirror update", "mirror alter"},
-    {"quota set", "quota alter"},
-    {"rebalance status", "rebalance describe"},
-    {"restore status", "restore describe"},
-    {"role remove", "role revoke"},
-    {"schema show", "schema describe"},
     /* Without a name, it lists them all. */
     {"config list", "config describe"},
     {"config ls", "config describe"},

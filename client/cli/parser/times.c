@@ -100,6 +100,12 @@ int cli_time_or_age(const struct command *command, const char *option, const cha
     if ((bare && number > BARE_SECONDS_MAX) || !units_duration(is_ago ? text + 1 : text, 1000, ms)) {
         return time_refused(command, option, text, ", nor an age like -1h30m");
     }
+    if (!is_ago && strcmp(option, "time") == 0) { /* it could be meant as --timeout */
+        const char *unit = bare ? "s" : "";
+
+        return cli_usage(command, "--time %s is ambiguous: write --time -%s%s for that long ago, or --timeout %s", text,
+                         text, unit, text);
+    }
     if (bare && number >= 1970 && number <= 2100) {
         fprintf(stderr, "cairn: warning: --%s %s means %s seconds ago; for the year, write %s-01-01\n", option, text,
                 text, text);

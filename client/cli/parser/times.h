@@ -9,7 +9,7 @@
 int cli_duration(const struct command *command, const char *option, const char *text, int64_t max_ms, int64_t *ms);
 /* Milliseconds since 1970. */
 int cli_time(const struct command *command, const char *option, const char *text, int64_t *ms);
-/* The same, or a duration for so long ago, with or without a minus sign. */
+/* The same, or a duration for so long ago, with a minus sign, which only --time requires. */
 int cli_time_or_age(const struct command *command, const char *option, const char *text, int64_t *ms);
 /* Whether @text is a date before 1970, which only the timestamps of records can have. Prints no error. */
 bool cli_time_before_1970(const char *option, const char *text, int64_t *ms);

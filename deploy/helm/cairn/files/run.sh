@@ -45,7 +45,7 @@ rebalance() {
         nodes=$(cairn node list --json) &&
             [ "$(grep -c '"alive": true' <<<"$nodes")" -ge "$replicas" ] &&
             [[ $(cairn rebalance plan --json) = *'"left_out": 0'* ]] &&
-            cairn rebalance apply --yes --detach || return 1
+            cairn rebalance apply --yes --no-wait || return 1
     fi
     rm "$rebalance_due"
 }

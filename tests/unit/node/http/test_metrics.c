@@ -261,11 +261,10 @@ static void lag_per_partition_can_be_configured(void **state)
     assert_true(value_of(text, "cairn_group_lag_records{group=\"g\",topic=\"t\",partition=\"1\"}") == 1);
     assert_null(strstr(text, "cairn_group_lag_records{group=\"g\",topic=\"t\"}"));
     assert_null(strstr(text, "cairn_partition_bytes{"));
-    assert_true(value_of(text, "cairn_consumer_group_commits_total{shard=\"0\"}") ==
-                value_of(text, "cairn_group_commits_total{shard=\"0\"}"));
-    assert_non_null(strstr(text, "\ncairn_consumer_group_members{"));
-    assert_non_null(strstr(text, "\ncairn_consumer_group_rebalances_total{"));
-    assert_non_null(strstr(text, "\ncairn_consumer_group_sessions_expired_total{"));
+    assert_non_null(strstr(text, "\ncairn_group_commits_total{"));
+    assert_non_null(strstr(text, "\ncairn_group_members{"));
+    assert_non_null(strstr(text, "\ncairn_group_rebalances_total{"));
+    assert_non_null(strstr(text, "\ncairn_group_sessions_expired_total{"));
     free(text);
 }
 
