@@ -7,7 +7,6 @@
 #include <string.h>
 
 #include "proto/base/text.h"
-#include "proto/base/utf8.h"
 
 #define FILE_MAX_BYTES (4u << 20)
 #define BLANKS " \t\f"
@@ -39,33 +38,41 @@ static char *join_lines(const char **in, char *out, unsigned *line)
     return out;
 }
 
+/* Consumes a \uXXXX. 0: there is none. */
+static uint32_t take_code_unit(const char **in)
+{
+    char digits[5] = "";
+
+    if (strncmp(*in, "\\u", 2) != 0 || strspn(*in + 2, "0123456789abcdefABCDEF") < 4) {
+        return 0;
+    }
+    memcpy(digits, *in + 2, 4);
+    *in += 6;
+    return (uint32_t)strtoul(digits, NULL, 16);
+}
+
 /* Converts the \uXXXX at *@in, or a surrogate pair of them. NULL: it is malformed. */
 static char *unescape_unicode(const char **in, char *out)
 {
-    uint8_t units[4];
-    char utf8[8];
-    size_t used;
-    size_t size;
-    size_t n = 0;
+    static const uint8_t lead[] = {0, 0xc0, 0xe0, 0xf0};
+    uint32_t code = take_code_unit(in);
 
-    do {
-        char digits[5] = "";
-        unsigned long unit;
-
-        if (strncmp(*in, "\\u", 2) != 0 || strspn(*in + 2, "0123456789abcdefABCDEF") < 4) {
+    if ((code & 0xfc00) == 0xd800) {
+        uint32_t low = take_code_unit(in);
+        if ((low & 0xfc00) != 0xdc00) {
             return NULL;
         }
-        memcpy(digits, *in + 2, 4);
-        unit = strtoul(digits, NULL, 16);
-        units[n++] = (uint8_t)(unit >> 8);
-        units[n++] = (uint8_t)unit;
-        *in += 6;
-    } while (n == 2 && (units[0] & 0xfc) == 0xd8);
-    if (!text_from_utf16(TEXT_UTF16_BE, units, n, &used, utf8, &size) || used != n || utf8[0] == '\0') {
+        code = 0x10000 + ((code & 0x3ff) << 10 | (low & 0x3ff));
+    } else if (code == 0 || (code & 0xfc00) == 0xdc00) {
         return NULL;
     }
-    memcpy(out, utf8, size);
-    return out + size;
+    size_t more = (size_t)(code >= 0x80) + (code >= 0x800) + (code >= 0x10000);
+    *out++ = (char)(lead[more] | code >> (6 * more));
+    while (more > 0) {
+        more--;
+        *out++ = (char)(0x80 | (code >> (6 * more) & 0x3f));
+    }
+    return out;
 }
 
 static char unescaped(char letter)
@@ -152,50 +159,23 @@ static int parse(const char *in, struct properties *p, char *errmsg)
     return 0;
 }
 
-/* Java's own encoding for these files is Latin-1. NULL: out of memory. */
-static char *to_utf8(const char *text)
-{
-    bool convert = !utf8_is_valid((const uint8_t *)text, strlen(text));
-    char *copy = malloc(2 * strlen(text) + 1);
-    char *out = copy;
-
-    if (copy == NULL) {
-        return NULL;
-    }
-    for (const uint8_t *c = (const uint8_t *)text; *c != '\0'; c++) {
-        if (convert && *c >= 0x80) {
-            *out++ = (char)(0xc0 | *c >> 6);
-            *out++ = (char)(0x80 | (*c & 0x3f));
-        } else {
-            *out++ = (char)*c;
-        }
-    }
-    *out = '\0';
-    return copy;
-}
-
 int properties_read(const char *path, struct properties *out, char *errmsg)
 {
     size_t lines = 1;
-    char *raw;
     char *text;
     int rv;
 
     *out = (struct properties){0};
-    rv = text_read_file(path, FILE_MAX_BYTES, &raw, errmsg);
+    rv = text_read_file(path, FILE_MAX_BYTES, &text, errmsg);
     if (rv != 0) {
         return rv;
     }
-    text = to_utf8(raw);
-    free(raw);
-    if (text != NULL) {
-        for (const char *c = text; *c != '\0'; c++) {
-            lines += *c == '\n';
-        }
-        out->size = strlen(text) + 1;
-        out->text = malloc(out->size);
-        out->items = calloc(lines, sizeof *out->items);
+    for (const char *c = text; *c != '\0'; c++) {
+        lines += *c == '\n';
     }
+    out->size = strlen(text) + 1;
+    out->text = malloc(out->size);
+    out->items = calloc(lines, sizeof *out->items);
     if (out->text == NULL || out->items == NULL) {
         snprintf(errmsg, ERRMSG_SIZE, "%s", err_text(ERR_NOMEM));
         rv = ERR_NOMEM;

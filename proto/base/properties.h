@@ -22,7 +22,7 @@ struct properties {
     size_t size;
 };
 
-/* The file may be UTF-8, UTF-16 or Latin-1; the results are UTF-8. Close @out also after an error.
+/* Close @out also after an error.
  * Errors, with @errmsg: those of text_read_file(). */
 int properties_read(const char *path, struct properties *out, char *errmsg) MUST_USE;
 void properties_close(struct properties *p);

@@ -9,85 +9,10 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "proto/base/utf8.h"
+
 #define SPACE " \t\r\n"
-#define SNIFF_BYTES 64
 #define READ_BYTES 4096
-
-/* Whether the first code unit and most of the next ones are ASCII text whose significant byte is at offset @low. */
-static bool begins_with_wide_ascii(const uint8_t *bytes, size_t size, size_t low)
-{
-    size_t units = (size < SNIFF_BYTES ? size : SNIFF_BYTES) / 2;
-    size_t ascii = 0;
-
-    for (size_t i = 0; i < units; i++) {
-        uint8_t c = bytes[2 * i + low];
-        bool is_narrow = bytes[2 * i + 1 - low] == 0;
-        bool is_space = c == '\t' || c == '\r' || c == '\n';
-        ascii += is_narrow && (is_space || (c >= ' ' && c <= '~'));
-        if (ascii == 0 || (is_narrow && c < ' ' && !is_space)) {
-            return false;
-        }
-    }
-    return units >= 2 && 2 * ascii > units;
-}
-
-enum text_encoding text_encoding_of(const void *bytes, size_t size)
-{
-    if (size >= 4 && (memcmp(bytes, "\xff\xfe\0\0", 4) == 0 || memcmp(bytes, "\0\0\xfe\xff", 4) == 0)) {
-        return TEXT_UTF32;
-    }
-    if ((size >= 2 && memcmp(bytes, "\xff\xfe", 2) == 0) || begins_with_wide_ascii(bytes, size, 0)) {
-        return TEXT_UTF16_LE;
-    }
-    if ((size >= 2 && memcmp(bytes, "\xfe\xff", 2) == 0) || begins_with_wide_ascii(bytes, size, 1)) {
-        return TEXT_UTF16_BE;
-    }
-    return TEXT_UTF8;
-}
-
-static uint32_t code_unit(enum text_encoding encoding, const uint8_t *at)
-{
-    return encoding == TEXT_UTF16_LE ? (uint32_t)at[1] << 8 | at[0] : (uint32_t)at[0] << 8 | at[1];
-}
-
-static size_t put_utf8(uint32_t c, char *out)
-{
-    static const uint8_t lead[] = {0, 0xc0, 0xe0, 0xf0};
-    size_t more = (size_t)(c >= 0x80) + (c >= 0x800) + (c >= 0x10000);
-
-    out[0] = (char)(lead[more] | c >> (6 * more));
-    for (size_t i = 1; i <= more; i++) {
-        out[i] = (char)(0x80 | (c >> (6 * (more - i)) & 0x3f));
-    }
-    return more + 1;
-}
-
-bool text_from_utf16(enum text_encoding encoding, const void *bytes, size_t size, size_t *used, char *out,
-                     size_t *out_size)
-{
-    const uint8_t *from = bytes;
-
-    *out_size = 0;
-    for (*used = 0; size - *used >= 2; *used += 2) {
-        uint32_t c = code_unit(encoding, from + *used);
-        if ((c & 0xfc00) == 0xdc00) {
-            return false;
-        }
-        if ((c & 0xfc00) == 0xd800) {
-            if (size - *used < 4) {
-                break;
-            }
-            uint32_t low = code_unit(encoding, from + *used + 2);
-            if ((low & 0xfc00) != 0xdc00) {
-                return false;
-            }
-            c = 0x10000 + ((c & 0x3ff) << 10 | (low & 0x3ff));
-            *used += 2;
-        }
-        *out_size += put_utf8(c, out + *out_size);
-    }
-    return true;
-}
 
 static int fail(int code, const char *why, char *errmsg)
 {
@@ -120,32 +45,45 @@ static void normalize_lines(char *text, size_t size)
     memset(text + n, 0, size - n);
 }
 
+static bool is_text(const char *bytes, size_t size)
+{
+    return memchr(bytes, '\0', size) == NULL && utf8_is_valid((const uint8_t *)bytes, size);
+}
+
+int text_check(const char *bytes, size_t size, uint64_t first_line, char *errmsg)
+{
+    if (size == 0 || is_text(bytes, size)) {
+        return 0;
+    }
+    for (unsigned long long line = first_line;; line++) {
+        const char *end = memchr(bytes, '\n', size);
+        size_t length = end != NULL ? (size_t)(end + 1 - bytes) : size;
+
+        if (!is_text(bytes, length)) {
+            bool has_zero = memchr(bytes, '\0', length) != NULL;
+
+            snprintf(errmsg, ERRMSG_SIZE, "line %llu %s; save the file as UTF-8", line,
+                     has_zero ? "has a zero byte, as in UTF-16" : "is not valid UTF-8");
+            return ERR_MALFORMED;
+        }
+        bytes += length;
+        size -= length;
+    }
+}
+
 int text_decode(const void *bytes, size_t size, char **out, char *errmsg)
 {
-    enum text_encoding encoding = text_encoding_of(bytes, size);
-    char *text = calloc(size + size / 2 + 1, 1);
-    const char *why = NULL;
-    size_t length = size;
-    size_t used;
+    int rv = text_check(bytes, size, 1, errmsg);
 
+    if (rv != 0) {
+        return rv;
+    }
+    char *text = calloc(size + 1, 1);
     if (text == NULL) {
         return fail(ERR_NOMEM, "out of memory", errmsg);
     }
-    if (encoding == TEXT_UTF8) {
-        memcpy(text, bytes, size);
-    } else if (encoding == TEXT_UTF32) {
-        why = "the file is in UTF-32; save it as UTF-8";
-    } else if (!text_from_utf16(encoding, bytes, size, &used, text, &length) || used != size) {
-        why = "the file begins as UTF-16, but is not valid UTF-16; save it as UTF-8";
-    }
-    if (why == NULL && strlen(text) != length) {
-        why = "the file contains a zero byte, so it is not text";
-    }
-    if (why != NULL) {
-        wipe(text, length);
-        return fail(ERR_MALFORMED, why, errmsg);
-    }
-    normalize_lines(text, length);
+    memcpy(text, bytes, size);
+    normalize_lines(text, size);
     *out = text;
     return 0;
 }
@@ -193,8 +131,7 @@ int text_read_fd(int fd, size_t max_bytes, char **out, char *errmsg)
             rv = fail(ERR_IO, strerrordesc_np(errno), errmsg);
         } else if (size > max_bytes) {
             rv = fail_too_big(max_bytes, errmsg);
-        } else if (n > 0 && size == capacity && text_encoding_of(bytes, size) == TEXT_UTF8 &&
-                   memchr(bytes, '\0', size) != NULL) {
+        } else if (n > 0 && size == capacity && memchr(bytes, '\0', size) != NULL) {
             break; /* text_decode() refuses it, whatever follows */
         }
     }

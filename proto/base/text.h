@@ -1,29 +1,23 @@
-/* The one reader for text files that people write: it accepts them as Windows and editors save them, with a byte order
- * mark, in UTF-16, and with CRLF or CR line endings. Other bytes pass unchanged. */
+/* The one reader for text files that people write. They are UTF-8, and may have a byte order mark, and CRLF or CR line
+ * endings. */
 #ifndef CAIRN_BASE_TEXT_H
 #define CAIRN_BASE_TEXT_H
 
 #include <stdbool.h>
 #include <stddef.h>
+#include <stdint.h>
 
 #include "proto/base/err.h"
 
 #define TEXT_BOM "\xef\xbb\xbf"
 #define TEXT_BOM_SIZE 3
 
-enum text_encoding { TEXT_UTF8, TEXT_UTF16_LE, TEXT_UTF16_BE, TEXT_UTF32 /* recognized, but not supported */ };
-
-/* The encoding of a file that begins with these bytes. Without a byte order mark, UTF-16 is recognized if it begins
- * with ASCII characters. */
-enum text_encoding text_encoding_of(const void *bytes, size_t size);
-
-/* Converts the complete characters among @size bytes of UTF-16 to UTF-8, and sets *used to the bytes that they took.
- * @out has room for 3 * @size / 2 bytes. False: there is an unpaired surrogate at *used. */
-bool text_from_utf16(enum text_encoding encoding, const void *bytes, size_t size, size_t *used, char *out,
-                     size_t *out_size);
+/* Text is UTF-8 without zero bytes, which UTF-16 and UTF-32 have. @bytes are a part of a file from @first_line on.
+ * Errors, with @errmsg, which names the line: ERR_MALFORMED. */
+int text_check(const char *bytes, size_t size, uint64_t first_line, char *errmsg) MUST_USE;
 
 /* Converts a whole file to a string whose lines end with LF. The caller frees *out.
- * Errors, with @errmsg: ERR_MALFORMED it is not text; ERR_NOMEM. */
+ * Errors, with @errmsg: those of text_check(); ERR_NOMEM. */
 int text_decode(const void *bytes, size_t size, char **out, char *errmsg) MUST_USE;
 
 /* Reads to the end, and decodes like text_decode(). Leaves no other copy in memory, because the file may be a secret.

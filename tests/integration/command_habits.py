@@ -291,7 +291,7 @@ def doubtful_input(u):
     u.run("user verifier", "first line is the password", stdin="# production\r\nsecret\r\n")
     u.run("user verifier", "quotes are part of the password", stdin='"secret"\n')
     u.run("topic create mixed")
-    u.run("produce mixed", "line 2 has a zero byte", stdin="a\r\nb\0\r\0\n")
+    u.run("produce mixed", "line 2 has a zero byte", 1, stdin="a\r\nb\0\r\0\n")
     u.run("topic delete-records mixed --time 20200101000000", "is not a time", 2)
     (u.home / "short.json").write_text('{"type": "string", "maxLength": 2}')
     u.run("schema register short-value --file short.json", "detected the schema type JSON")

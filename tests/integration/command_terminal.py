@@ -157,7 +157,7 @@ def records(u):
     shown = on_terminal(u, "consume hostile --format json", 80)
     check(shown.strip().isprintable() and json.loads(shown)["value"] == text, repr(shown))
     check(u.spawn(["cairn", "consume", "hostile"], capture_output=True).stdout == text + "\n", "a pipe gets escapes")
-    u.run("produce hostile", stdin="\0\0\0\0\1a\n" * 2)
+    u.run("produce hostile --input raw", stdin="\0\0\0\0\1a\n" * 2)
     check(on_terminal(u, "consume hostile", 80).count("add --schema") == 1, "--schema is not mentioned once")
     check(on_terminal(u, "consume hostile --format %o", 80) == "012", "a script gets the hint")
     check("--schema" not in on_terminal(u, "consume hostile --json", 80), "the JSON is followed by the hint")

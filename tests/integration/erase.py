@@ -224,7 +224,7 @@ def keys(cairn):
         cairn.run(f"group retries {group} on")
         cairn.run(f"group reset-offsets {group} -t {topic} --to-earliest --no-dry-run")
     file = Path(cairn.cluster.dir, "keys.txt")
-    for saved in ("Zoë\nc-3\nnone".encode(), '\ufeff"Zoë"\r\n\r\n c-3 \r\nnone\r\n'.encode("utf-16-le")):
+    for saved in ("Zoë\nc-3\nnone".encode(), '\ufeff"Zoë"\r\n\r\n c-3 \r\nnone\r\n'.encode()):
         file.write_bytes(saved)
         plan = cairn.json("erase key orders,payments --keys-file keys.txt --dry-run")
         check(plan["records"] == {"orders": 2, "payments": 2} and plan["keys_without_records"] == 1, plan)

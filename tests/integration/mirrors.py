@@ -288,8 +288,6 @@ def spellings(source, target):
     ) + "metadata.broker.list=%s\nssl.ca.location=%s" % (source.cluster.kafka_bootstrap(), source.authority)
     return [
         text.replace("\n", "\r\n").encode("utf-8-sig"),
-        text.encode("utf-16"),
-        text.encode("latin-1"),
         text.replace("ä", "\\u00e4").encode(),
         properties(source, PASSWORD, "SCRAM-SHA-256", inline).encode(),
         properties(source, PASSWORD, "PLAIN", pkcs12).encode(),
@@ -317,6 +315,10 @@ def read_files(source, target, path):
     for content in spellings(source, target):
         path.write_bytes(content)
         target.run("mirror check --source-config %s" % path, says="1 topic with")
+    for encoding in "utf-16", "latin-1":
+        path.write_text(properties(source, PASSWORD), encoding)
+        got, _, errors = target.attempt("mirror check --source-config %s" % path)
+        check(got == 2 and str(path) in errors and "save the file as UTF-8" in errors, errors)
     for content, status, says in bad_files(source):
         path.write_text(content)
         got, out, errors = target.attempt("mirror check --source-config %s" % path)

@@ -143,7 +143,7 @@ def check_reassignments(operator):
     idle = places(operator)["idle"]
     fewer = reassignment({"replicas": idle[0][:2], "log_dirs": ["any"] * 2}, {"partition": 1, "replicas": idle[1]})
     lowers = "This plan lowers the replication factor of 1 partition: idle/0 from 3 to 2."
-    for encoding in "utf-8", "utf-8-sig", "utf-16", "utf-16-be":
+    for encoding in "utf-8", "utf-8-sig":
         out, said = apply_input(operator, fewer.replace("\n", "\r\n").encode(encoding), "--dry-run --json")
         check(json.loads(out) == {"moves": 1, "skipped": [], "arrived": False, "warnings": [lowers]}, out)
         check(said == "", f"--json prints {said}")

@@ -20,9 +20,7 @@ class Session(Operator):
 
 def saved_forms(text):
     windows = text.replace("\n", "\r\n")
-    return [windows.encode(e) for e in ("utf-8", "utf-8-sig", "utf-16", "utf-16-be")] + [
-        text.replace("\n", "\r").encode()
-    ]
+    return [windows.encode(), windows.encode("utf-8-sig"), text.replace("\n", "\r").encode()]
 
 
 def lines(s):
@@ -31,7 +29,14 @@ def lines(s):
     for data in forms:
         s.feed("produce text -K :", data)
     check(s.feed("consume text -F %k=%v;", b"").decode() == "k=é😀;l=2;" * len(forms), "all forms give the same")
-    s.feed("produce text", "k\n".encode("utf-32"), 1, "UTF-32")
+    for encoding in "utf-16", "utf-16-le", "utf-16-be", "utf-32":
+        s.feed("produce text", "中\n".encode(encoding), 1, "save the file as UTF-8, or use --input raw")
+    s.feed("produce text", "a\né\n".encode("latin-1"), 1, "line 2 is not valid UTF-8")
+    s.feed("produce text", "é".encode()[:1], 1, "line 1 is not valid UTF-8")
+    s.topic("long")
+    wide = ("€" * 50000 + "\n").encode() * 10  # Reads end inside of characters.
+    s.feed("produce long", wide)
+    check(s.feed("consume long", b"") == wide, "long lines are unchanged")
 
     s.topic("exact")
     s.feed("produce exact --input raw", b"\xff\xfea\r\n")
@@ -55,6 +60,7 @@ def avro(s):
     s.topic("pay")
     for data in saved_forms("// a comment\n" + json.dumps({"type": "record", "name": "P", "fields": fields}) + "\n"):
         s.feed("schema register pay-value", data)
+    s.feed("schema register pay-key", '"long"'.encode("utf-16-le"), 1, "standard input: line 1 has a zero byte")
     s.feed("schema register pay-key", b'"long"')
     data = b'7|{"amt":"12.34","at":1772366400000}\n\n8|{"amt":"x","at":0}\n'
     s.feed("produce pay -K | -s pay-value --key-schema pay-key", data, 1, "line 3: the value does not fit schema 1: fi")

@@ -229,7 +229,6 @@ def credential_files(mock, file):
     saved = [
         KEYS.encode(),
         ("\ufeff[default]\n" + KEYS).replace("\n", "\r\n").encode(),
-        KEYS.encode("utf-16"),
         f"[other]\naws_access_key_id=no\n\n[default] \n; a comment\n{KEYS}[last]\naws_access_key_id=no".encode(),
         ("[backup]\nregion = x\n" + KEYS.replace("=", " = ")).encode(),
         f"export AWS_ACCESS_KEY_ID=\"{KEY_ID}\" # ours\nexport AWS_SECRET_ACCESS_KEY='{SECRET}'".encode(),

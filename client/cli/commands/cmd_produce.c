@@ -456,8 +456,9 @@ static bool fd_send(struct produce *p, int fd, const char *name)
         }
     }
     if (result == LINES_ERROR) {
-        snprintf(p->error.text, sizeof p->error.text, "read %.100s after line %llu: %s", name,
-                 (unsigned long long)lines.count, lines.error);
+        snprintf(p->error.text, sizeof p->error.text, "read %.100s after line %llu: %.80s%s", name,
+                 (unsigned long long)lines.count, lines.error,
+                 lines.is_not_text && !p->json ? ", or use --input raw" : "");
         ok = false;
     }
     if (result == LINES_END && p->whole && lines.count == 0) {
@@ -817,7 +818,7 @@ const struct command command_produce = {
         "Of a JSON record, the offset is ignored, and without --replay also topic and partition; a timestamp_ms that "
         "is missing or 0 means now. --replay keeps a timestamp of 0, and skips the same records as \"cairn mirror "
         "replay\". It holds back only those that are too large or whose key was erased, and warns of other doubtful "
-        "ones. Text may have a byte order mark and CRLF line endings, and may be UTF-16, which is converted to UTF-8. "
+        "ones. Text must be UTF-8, and may have a byte order mark and CRLF line endings. Binary values need --input raw. "
         "Blank lines and comments (# or //) are skipped where they cannot be records: in JSON, or without the key "
         "delimiter.",
     .args = produce_table,

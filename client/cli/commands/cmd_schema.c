@@ -9,7 +9,7 @@
 #include "proto/base/text.h"
 #include "proto/schema/schema.h"
 
-#define SCHEMA_FILE_MAX_BYTES (4u << 20) /* the largest schema, also in UTF-16 */
+#define SCHEMA_FILE_MAX_BYTES (4u << 20)
 
 /* ---- a schema from a file ---------------------------------------------------------------------------------------- */
 

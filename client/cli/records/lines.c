@@ -10,7 +10,7 @@
 
 void lines_init(struct lines *l, int fd, bool exact)
 {
-    *l = (struct lines){.fd = fd, .exact = exact, .detected = exact};
+    *l = (struct lines){.fd = fd, .exact = exact};
 }
 
 void lines_close(struct lines *l)
@@ -22,11 +22,11 @@ enum lines_result lines_next(struct lines *l, const char **line, size_t *size)
 {
     char *from = l->buffer != NULL ? l->buffer + l->begin : NULL;
     size_t left = l->end - l->begin;
-    bool searchable = l->detected && !l->whole && left > l->searched;
+    bool searchable = !l->whole && left > l->searched;
     char *newline = searchable ? memchr(from + l->searched, '\n', left - l->searched) : NULL;
 
     if (newline == NULL && !l->eof) {
-        l->searched = l->detected ? left : 0;
+        l->searched = left;
         return LINES_WAIT;
     }
     if (newline == NULL && left == 0) {
@@ -47,17 +47,12 @@ enum lines_result lines_next(struct lines *l, const char **line, size_t *size)
     if (!l->exact && *size > 0 && (*line)[*size - 1] == '\r') {
         --*size;
     }
-    if (!l->exact && !l->warned && memchr(*line, '\0', *size) != NULL) {
-        l->warned = true;
-        fprintf(stderr, "cairn: warning: line %llu has a zero byte. If the input is partly UTF-16, save it as UTF-8.\n",
-                (unsigned long long)l->count);
-    }
     return LINES_OK;
 }
 
 static enum lines_result fail(struct lines *l, const char *why)
 {
-    l->error = why;
+    (void)snprintf(l->error, sizeof l->error, "%s", why);
     return LINES_ERROR;
 }
 
@@ -76,46 +71,18 @@ static bool reserve(struct lines *l, size_t size)
     return true;
 }
 
-/* Converts the bytes from @begin on, which are UTF-16. */
-static enum lines_result convert(struct lines *l, size_t begin)
+/* Checks the last @size bytes before any of their lines is returned, so a file in another encoding yields none. */
+static enum lines_result decode(struct lines *l, size_t size)
 {
-    size_t size = l->pending_size + l->end - begin;
-    char *wide = reserve(l, size) ? malloc(size + 1) : NULL;
-    size_t converted;
-    size_t used;
-    bool valid;
+    size_t begin = l->end - size - l->unchecked;
+    size_t rest = 0;
 
-    if (wide == NULL) {
-        return fail(l, "out of memory");
+    while (!l->eof && rest < size && (uint8_t)l->buffer[l->end - rest - 1] >= 0x80) {
+        rest++;
     }
-    memcpy(wide, l->pending, l->pending_size);
-    memcpy(wide + l->pending_size, l->buffer + begin, l->end - begin);
-    valid = text_from_utf16(l->encoding, wide, size, &used, l->buffer + begin, &converted);
-    l->end = begin + converted;
-    l->pending_size = valid ? size - used : 0;
-    memcpy(l->pending, wide + used, l->pending_size);
-    free(wide);
-    if (!valid || (l->eof && l->pending_size > 0)) {
-        return fail(l, "the input begins as UTF-16, but is not valid UTF-16");
-    }
-    return LINES_OK;
-}
-
-/* Decodes the bytes that were read to @begin. */
-static enum lines_result decode(struct lines *l, size_t begin)
-{
-    if (!l->detected) {
-        if (l->end < 4 && !l->eof && memchr(l->buffer, '\n', l->end) == NULL) {
-            return LINES_OK;
-        }
-        l->detected = true;
-        l->encoding = text_encoding_of(l->buffer, l->end);
-        begin = 0;
-    }
-    if (l->encoding == TEXT_UTF32) {
-        return fail(l, "the input is in UTF-32; save it as UTF-8");
-    }
-    if (l->encoding != TEXT_UTF8 && convert(l, begin) != LINES_OK) {
+    l->unchecked = !l->eof && rest == size ? l->unchecked + size : rest;
+    if (text_check(l->buffer + begin, l->end - l->unchecked - begin, l->count + 1, l->error) != 0) {
+        l->is_not_text = true;
         return LINES_ERROR;
     }
     /* Only in a file without any LF does CR end a line. */
@@ -149,5 +116,5 @@ enum lines_result lines_read(struct lines *l)
     }
     l->eof = n == 0;
     l->end += (size_t)n;
-    return l->exact ? LINES_OK : decode(l, l->end - (size_t)n);
+    return l->exact ? LINES_OK : decode(l, (size_t)n);
 }

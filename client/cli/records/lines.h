@@ -13,19 +13,16 @@
 
 struct lines {
     int fd;
-    bool exact;    /* lines end at LF, and no byte is changed */
-    bool whole;    /* with @exact: the whole input is one line */
-    bool detected; /* @encoding is known */
-    bool warned;   /* about a zero byte */
-    enum text_encoding encoding;
-    char pending[4]; /* an incomplete character of UTF-16 */
-    size_t pending_size;
-    const char *error; /* the reason for LINES_ERROR */
+    bool exact;        /* lines end at LF, and may have any bytes, none of which is changed */
+    bool whole;        /* with @exact: the whole input is one line */
+    bool is_not_text;  /* that is the reason for LINES_ERROR */
+    char error[ERRMSG_SIZE];
     char *buffer;
     size_t capacity;
     size_t begin; /* bytes that were not returned yet */
     size_t end;
     size_t searched; /* there is no newline in this many bytes from begin on */
+    size_t unchecked; /* this many bytes before end may be an incomplete character */
     bool eof;
     uint64_t count; /* lines returned so far, so the number of the last one */
 };

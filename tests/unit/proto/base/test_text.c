@@ -31,26 +31,26 @@ static void assert_refused(const char *bytes, size_t size, const char *cause)
     assert_non_null(strstr(errmsg, cause));
 }
 
-static void encodings_and_line_endings_give_the_same_text(void **state)
+static void byte_order_marks_and_line_endings_give_the_same_text(void **state)
 {
     (void)state;
     assert_decodes(BYTES(""), "");
     assert_decodes(BYTES("x\r\ny\rz\n"), "x\ny\nz\n");
     assert_decodes(BYTES(TEXT_BOM "x\n" TEXT_BOM "y"), "x\ny");
-    assert_decodes(BYTES("\xff\xfex\0\r\0\n\0\xe9\0\xac\x20"), "x\n\xc3\xa9\xe2\x82\xac");
-    assert_decodes(BYTES("\xfe\xff\0x\xd8\x3d\xde\x00"), "x\xf0\x9f\x98\x80");
-    assert_decodes(BYTES("x\0y\0"), "xy");
-    assert_decodes(BYTES("\0x\0y"), "xy");
-    assert_decodes(BYTES("x\xe9"), "x\xe9");
+    assert_decodes(BYTES("é€😀"), "é€😀");
 }
 
 static void other_files_are_refused_with_the_cause(void **state)
 {
     (void)state;
-    assert_refused(BYTES("\xff\xfe\0\0x\0\0\0"), "UTF-32");
-    assert_refused(BYTES("\xff\xfex\0y"), "not valid UTF-16");
-    assert_refused(BYTES("\xff\xfe\x3d\xd8x\0"), "not valid UTF-16");
-    assert_refused(BYTES("xyz\0"), "zero byte");
+    assert_refused(BYTES("\xff\xfe\0\0x\0\0\0"), "line 1 has a zero byte"); /* UTF-32 */
+    assert_refused(BYTES("\xff\xfex\0"), "line 1 has a zero byte");         /* UTF-16 */
+    assert_refused(BYTES("\xfe\xff\x4e\x2d"), "line 1 is not valid UTF-8");
+    assert_refused(BYTES("x\0y\0"), "line 1 has a zero byte"); /* without a byte order mark */
+    assert_refused(BYTES("\0x\0y"), "line 1 has a zero byte");
+    assert_refused(BYTES("\x2d\x4e\n\0"), "line 2 has a zero byte");
+    assert_refused(BYTES("é\r\n\nx\xe9\ny"), "line 3 is not valid UTF-8"); /* Latin-1 */
+    assert_refused(BYTES("x\xe2\x82"), "line 1 is not valid UTF-8");
 }
 
 static void an_endless_file_is_refused(void **state)
@@ -80,7 +80,7 @@ static void quotes_and_comments(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(encodings_and_line_endings_give_the_same_text),
+        cmocka_unit_test(byte_order_marks_and_line_endings_give_the_same_text),
         cmocka_unit_test(other_files_are_refused_with_the_cause),
         cmocka_unit_test(an_endless_file_is_refused),
         cmocka_unit_test(quotes_and_comments),
