@@ -269,7 +269,8 @@ struct metadata_replica_state {
     bool failed;
     bool founding;    /* FoundCluster is proposed and not answered yet */
     bool registering; /* this node's registration is proposed and not answered yet */
-    bool confirmed; /* the leader has confirmed this node's metadata since this start */
+    bool upgrading;   /* a step of upgrade.c is proposed and not answered yet */
+    bool confirmed; /* the leader has confirmed this node's metadata since this start, and no upgrade is pending */
     bool confirming;
     bool current; /* the value of cluster_is_current() */
     uint64_t retry_ms;
@@ -278,6 +279,7 @@ struct metadata_replica_state {
     struct cluster_barrier confirm_barrier;
     struct cluster_proposal found_proposal;
     struct cluster_proposal register_proposal;
+    struct cluster_proposal upgrade_proposal;
 };
 
 /* Open the metadata replica that the identity names: resume it, found the group, or join it. */
@@ -291,6 +293,13 @@ static inline const struct metadata_fsm *metadata_applied(const struct metadata_
 {
     return m->successor != NULL ? m->successor : m->fsm;
 }
+
+/* ---- upgrade.c: raising an older cluster --------------------------------------------------------------------- */
+
+/* The version in this node's metadata is too low to work with. */
+bool upgrade_is_pending(const struct cluster *c);
+/* Propose the next step, if one is due. Call it right after a barrier. */
+void upgrade_step(struct cluster *c);
 
 /* ---- renew.c: a new replica of group 0 ----------------------------------------------------------------------- */
 

@@ -280,14 +280,19 @@ static void confirm_done(struct cluster_barrier *barrier, int error)
 {
     struct cluster *c = container_of(barrier, struct cluster, metadata.confirm_barrier);
     c->metadata.confirming = false;
-    if (error == 0 && c->metadata.successor == NULL) {
-        c->metadata.confirmed = true;
-        c->ops->changed(c->data);
-        c->metadata.retry_ms = 0;
-        log_event(c->env->logger, LOG_INFO, "metadata_confirmed", "node=%u index=%llu", c->node,
-                  (unsigned long long)metadata_fsm_index(c->metadata.fsm));
-        cluster_wake(c);
+    if (error != 0 || c->metadata.successor != NULL) {
+        return;
     }
+    if (upgrade_is_pending(c)) {
+        upgrade_step(c);
+        return;
+    }
+    c->metadata.confirmed = true;
+    c->ops->changed(c->data);
+    c->metadata.retry_ms = 0;
+    log_event(c->env->logger, LOG_INFO, "metadata_confirmed", "node=%u index=%llu", c->node,
+              (unsigned long long)metadata_fsm_index(c->metadata.fsm));
+    cluster_wake(c);
 }
 
 static void confirm(struct cluster *c)
@@ -310,7 +315,7 @@ void metadata_tick(struct cluster *c, uint64_t now_ms)
     if (m->ready && !founded_yet && !m->founding) {
         found_cluster(c);
     }
-    if (!m->confirmed && !m->confirming && founded_yet) {
+    if (!m->confirmed && !m->confirming && !m->upgrading && founded_yet) {
         confirm(c);
     }
     if (!m->confirmed) {

@@ -231,6 +231,15 @@ int call_try_local(struct cluster_call *call)
 
 /* ---- attempts ------------------------------------------------------------------------------------------------ */
 
+/* Other commands may need a version that the cluster has not reached. */
+static bool awaits_upgrade(const struct cluster_call *call)
+{
+    const struct metadata_replica_state *m = &call->cluster->metadata;
+
+    return call->proposal != NULL && call->proposal != &m->found_proposal && call->proposal != &m->upgrade_proposal &&
+           upgrade_is_pending(call->cluster);
+}
+
 static void attempt(struct cluster_call *call)
 {
     struct cluster *c = call->cluster;
@@ -239,6 +248,10 @@ static void attempt(struct cluster_call *call)
 
     if (!cluster_is_formed(c)) {
         call_wait_again(call, ERR_NOT_FORMED);
+        return;
+    }
+    if (awaits_upgrade(call)) {
+        call_wait_again(call, ERR_LEADER_NOT_READY);
         return;
     }
     if (c->metadata.leading) {

@@ -102,8 +102,6 @@ static void upgraded(struct service_upgrade *u)
     }
     response.cluster_version = u->version;
     response.cluster_version_possible = u->possible;
-    response.topics = u->topics;
-    response.n_topics = u->n_topics;
     native_answer(&r->request, 0, &response.base, NULL);
 }
 
@@ -114,10 +112,7 @@ int native_upgrade_cluster(struct native_session *session, struct native_call *c
     if (r == NULL) {
         return ERR_NOMEM;
     }
-    r->request.long_answer = m->preview;
     r->upgrade.finalize = m->finalize;
-    r->upgrade.preview = m->preview;
-    r->upgrade.allow_deletion = m->allow_deletion;
     r->upgrade.timeout_ms = m->timeout_ms;
     r->upgrade.done = upgraded;
     service_upgrade(session->service, &r->request.ctx, &r->upgrade);

@@ -107,6 +107,9 @@ static int judge(struct link *link, const struct hello *hello, char *text)
     if (rv == 0) {
         rv = hello_check(hello, &t->self, link->outgoing ? link->node : 0, &t->boots, text);
     }
+    if (rv == ERR_VERSION && hello_is_too_old(hello)) {
+        t->old_peer_ms = env_now_ms(t->env);
+    }
     if (rv != 0) {
         return rv;
     }
@@ -121,6 +124,11 @@ static int judge(struct link *link, const struct hello *hello, char *text)
         hello_boots_note(&t->boots, &hello->id);
     }
     return 0;
+}
+
+uint64_t transport_old_peer_silent_ms(const struct transport *t)
+{
+    return t->old_peer_ms == 0 ? UINT64_MAX : env_now_ms(t->env) - t->old_peer_ms;
 }
 
 void handshake_progress(struct link *link, const struct log_progress *progress)

@@ -18,13 +18,17 @@ static void put_uuid(ProtobufCBinaryData *out, struct uuid *u)
     out->len = uuid_is_nil(u) ? 0 : sizeof(u->bytes);
 }
 
+static const char *release_of(const struct hello *hello)
+{
+    return hello->release[0] != '\0' ? hello->release : CAIRN_VERSION;
+}
+
 int hello_encode(const struct hello *hello, uint8_t *out, size_t size, size_t *length)
 {
     Cairn__Cluster__PeerHello m = CAIRN__CLUSTER__PEER_HELLO__INIT;
     Cairn__Cluster__LogProgress recovered;
     struct start_history_message history;
     struct transport_identity id = hello->id;
-    char version[] = CAIRN_VERSION;
     size_t n;
 
     m.protocol_min = hello->protocol_min;
@@ -37,7 +41,7 @@ int hello_encode(const struct hello *hello, uint8_t *out, size_t size, size_t *l
     m.metadata_replica = id.metadata_replica;
     m.to_node = hello->to_node;
     m.peer_address = id.peer_address;
-    m.node_version = version;
+    m.node_version = (char *)(uintptr_t)release_of(hello);
     m.lane = hello->lane;
     m.wall_ms = hello->wall_ms;
     m.recovered = log_progress_encode(&id.recovered, &recovered);
@@ -96,6 +100,7 @@ int hello_decode(const uint8_t *data, size_t size, struct hello *out)
     out->id.start_tag = m->start_tag;
     start_history_decode(m->history, &out->id.history);
     get_text(out->id.peer_address, sizeof(out->id.peer_address), m->peer_address);
+    get_text(out->release, sizeof(out->release), m->node_version[0] != '\0' ? m->node_version : "0");
     if (get_uuid(&m->cluster_id, &out->id.cluster_id) != 0 || get_uuid(&m->disk_id, &out->id.disk_id) != 0 ||
         get_uuid(&m->start, &out->id.start) != 0) {
         goto out;
@@ -340,6 +345,11 @@ static int check_start(const struct transport_identity *id, const struct hello_b
     return 0;
 }
 
+bool hello_is_too_old(const struct hello *hello)
+{
+    return strverscmp(release_of(hello), HELLO_OLDEST_RELEASE) < 0;
+}
+
 int hello_check(const struct hello *hello, const struct transport_identity *self, uint32_t expected,
                 const struct hello_boots *boots, char *text)
 {
@@ -372,6 +382,13 @@ int hello_check(const struct hello *hello, const struct transport_identity *self
         snprintf(text, ERRMSG_SIZE, "cluster %s meets cluster %s", uuid_format(&id->cluster_id, theirs),
                  uuid_format(&self->cluster_id, ours));
         return ERR_CLUSTER_MISMATCH;
+    }
+    if (hello_is_too_old(hello)) {
+        snprintf(text, ERRMSG_SIZE,
+                 "node %u runs release %s, which is too old for node %u: either upgrade the nodes to " HELLO_OLDEST_RELEASE
+                 " first, one at a time, or stop all nodes and then start them with the new release",
+                 id->node, hello->release, self->node);
+        return ERR_VERSION;
     }
     return check_start(id, boots, text);
 }

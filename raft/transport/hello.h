@@ -9,6 +9,8 @@
 #include "raft/transport/transport.h"
 
 #define HELLO_MESSAGE_MAX 2048 /* bytes of a hello or a refusal on the wire */
+/* The last release. The programs of this one lack the code to work with earlier ones. */
+#define HELLO_OLDEST_RELEASE "0.8.0"
 
 struct hello {
     uint32_t protocol_min;
@@ -16,6 +18,7 @@ struct hello {
     uint32_t to_node; /* 0: any node */
     uint32_t lane;    /* enum transport_lane */
     int64_t wall_ms;  /* the sender's wall clock; 0: not known */
+    char release[16]; /* of the sender's program; empty: this one */
     struct transport_identity id;
 };
 
@@ -75,6 +78,8 @@ bool hello_boots_advance(struct hello_boots *boots, const struct transport_ident
  * from a snapshot with its memory. Errors, with @text (ERRMSG_SIZE): ERR_STALE_BOOT. */
 int hello_check_ping(const struct hello_boots *boots, const struct transport_identity *id,
                      const struct log_progress *progress, char *text) MUST_USE;
+
+bool hello_is_too_old(const struct hello *hello); /* its release is before HELLO_OLDEST_RELEASE */
 
 /* All checks that do not need the owner. @expected is the node that we connected to, 0: any. @self is this node.
  * Errors, with @text (ERRMSG_SIZE) for the peer and the log: ERR_VERSION, ERR_NODE_MISMATCH, ERR_CLUSTER_MISMATCH,

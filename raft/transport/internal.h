@@ -223,6 +223,7 @@ struct transport {
     struct list flush; /* outgoing links that got data to send in this turn */
     struct list attempts;
     uint32_t strangers;
+    uint64_t old_peer_ms; /* when a peer was last refused for its release; 0: never */
     bool reports; /* a peer went up or down, or died: tell the owner at the end of the turn */
     struct env_hook hook;
     struct timer tick;

@@ -54,6 +54,8 @@ struct transport_quality {
     enum transport_probe probe;
 };
 struct transport_quality transport_peer_quality(const struct transport *t, uint32_t node); /* unknown peer: zeros */
+/* Milliseconds since a node was refused because its release is too old; UINT64_MAX if none ever was. */
+uint64_t transport_old_peer_silent_ms(const struct transport *t);
 
 /* Find out whether the data lane to @node can deliver @bytes_per_s. Padding fills what entries leave of that rate, but
  * at most half a second of it waits at a time. False: a probe is running there, or the peer cannot report its result.

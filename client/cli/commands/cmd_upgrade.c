@@ -1,6 +1,4 @@
 /* cairn cluster upgrade: shows the cluster version, and finalizes an upgrade. */
-#include <inttypes.h>
-
 #include "client/cli/cli.h"
 #include "client/cli/cluster/survey.h"
 #include "client/cli/commands/commands.h"
@@ -16,9 +14,8 @@ static const struct arg upgrade_table[] = {
     {"finalize", 0, ARG_FLAG, offsetof(struct upgrade_args, finalize), NULL,
      "enable the new features; after that, no node can be downgraded", ARG_DANGEROUS},
     {"dry-run", 0, ARG_FLAG, offsetof(struct upgrade_args, dry_run), NULL,
-     "only list the records that retention and compaction would delete after finalizing"},
-    {"yes", 'y', ARG_FLAG, offsetof(struct upgrade_args, yes), NULL,
-     "finalize without asking, even if records are deleted"},
+     "only check that the upgrade can be finalized"},
+    {"yes", 'y', ARG_FLAG, offsetof(struct upgrade_args, yes), NULL, "do not ask for confirmation"},
     {0},
 };
 
@@ -67,130 +64,39 @@ static int report_older_nodes(struct cli *cli, struct cairn_error *error)
     return older;
 }
 
-static bool deletes_records(const struct cairn_upgrade_preview *preview)
-{
-    for (size_t i = 0; i < preview->topic_count; i++) {
-        if (preview->topics[i].expired_records + preview->topics[i].compactable_records > 0) {
-            return true;
-        }
-    }
-    return false;
-}
-
-static void print_json(const struct cairn_upgrade_preview *preview, uint32_t version, uint32_t possible)
-{
-    json_t *out = versions_json(version, possible);
-    json_t *topics = json_array();
-
-    for (size_t i = 0; i < preview->topic_count; i++) {
-        const struct cairn_upgrade_topic *t = &preview->topics[i];
-        json_array_append_new(
-            topics, json_pack("{s:s, s:I, s:I, s:I, s:I, s:I}", "topic", t->topic, "expired_records",
-                              (json_int_t)t->expired_records, "compactable_records", (json_int_t)t->compactable_records,
-                              "unknown_partitions", (json_int_t)t->unknown_partitions, "retention_ms",
-                              (json_int_t)t->retention_ms, "retention_bytes", (json_int_t)t->retention_bytes));
-    }
-    json_object_set_new(out, "topics", preview->known ? json_incref(topics) : json_null());
-    json_decref(topics);
-    json_print(out);
-}
-
-static void print_topics(const struct cli *cli, const struct cairn_upgrade_preview *preview)
-{
-    static const char *const titles[] = {
-        "TOPIC", "RETENTION.MS", "RETENTION.BYTES", "EXPIRED", "COMPACTABLE", "PARTITIONS NOT COUNTED", NULL};
-    struct table *table = table_new(titles, "lrrrrr");
-
-    printf("Finalizing switches on retention and compaction for topics that have kept all records so far:\n\n");
-    for (size_t i = 0; i < preview->topic_count; i++) {
-        const struct cairn_upgrade_topic *t = &preview->topics[i];
-        char cells[5][HUMAN_SIZE];
-
-        snprintf(cells[0], HUMAN_SIZE, "%" PRId64, t->retention_ms);
-        snprintf(cells[1], HUMAN_SIZE, "%" PRId64, t->retention_bytes);
-        snprintf(cells[2], HUMAN_SIZE, "%" PRIu64, t->expired_records);
-        snprintf(cells[3], HUMAN_SIZE, "%" PRIu64, t->compactable_records);
-        snprintf(cells[4], HUMAN_SIZE, "%" PRIu32, t->unknown_partitions);
-        table_add(table, t->topic, cells[0], cells[1], cells[2], cells[3], cells[4]);
-    }
-    table_print(table, cli);
-    table_free(table);
-    if (deletes_records(preview)) {
-        printf("\nEXPIRED records will be deleted now or within a day, and others when they exceed the retention.\n"
-               "Of the COMPACTABLE records, only the newest of each key will stay.\n");
-    } else {
-        printf("\nNone of the counted records has expired. Records will be deleted when they exceed the retention.\n");
-    }
-    printf("Compacted topics will refuse records without a key.\n");
-}
-
-static void print_preview(const struct cli *cli, const struct cairn_upgrade_preview *preview)
-{
-    if (!preview->known) {
-        printf("Finalizing switches on retention (7 days by default) and compaction. Some nodes are too old to count\n"
-               "the records that would be deleted: upgrade them first.\n");
-    } else if (preview->topic_count > 0) {
-        print_topics(cli, preview);
-    } else {
-        return;
-    }
-    printf("To keep all records of a topic:\n"
-           "  cairn topic alter TOPIC --config cleanup.policy=delete --config retention.ms=-1 --config "
-           "retention.bytes=-1\n\n");
-}
-
-/* Sets *@version to the new cluster version. Unless the user has consented, the node checks again. */
-static int finalize(struct cli *cli, bool yes, const struct cairn_upgrade_preview *preview, uint32_t *version)
-{
-    struct cairn_error error;
-    bool consent = yes;
-    int rv;
-
-    if (!preview->known || deletes_records(preview)) {
-        if (!yes && !cli->profile_confirm) { /* a script that was started from a terminal must not wait for an answer */
-            return cli_usage(cli->command, "finalizing can delete records: confirm with --yes");
-        }
-        rv = cli_confirm(cli, yes, "Finalize the upgrade and let it delete records?");
-        if (rv != EXIT_OK) {
-            return rv;
-        }
-        consent = true;
-    }
-    rv = consent ? cairn_admin_finalize_upgrade_allow_deletion(cli->client, cli_left_ms(cli), version, &error)
-                 : cairn_admin_finalize_upgrade(cli->client, cli_left_ms(cli), version, &error);
-    return rv == 0 ? EXIT_OK : cli_fail(&error);
-}
-
-static int preview_and_finalize(struct cli *cli, const struct upgrade_args *args)
+static int finalize(struct cli *cli, const struct upgrade_args *args)
 {
     struct cairn_upgrade_preview *preview;
     struct cairn_error error;
-    uint32_t version;
-    uint32_t possible;
-    int rv = EXIT_OK;
 
     if (cairn_admin_preview_upgrade(cli->client, cli_left_ms(cli), &preview, &error) != 0) {
         return cli_fail(&error);
     }
+    uint32_t version = preview->cluster_version;
+    uint32_t possible = preview->cluster_version_possible;
+
+    cairn_upgrade_preview_free(preview);
     cli_answered(cli);
-    version = preview->cluster_version;
-    if (!cli->json) {
-        print_preview(cli, preview);
+    if (!args->dry_run && version < possible) {
+        int rv = cli_confirm_if_wanted(cli, args->yes, "Give up downgrading, and finalize the upgrade of", cli->cluster);
+
+        if (rv != EXIT_OK) {
+            return rv;
+        }
+        if (cairn_admin_finalize_upgrade(cli->client, cli_left_ms(cli), &version, &error) != 0) {
+            return cli_fail(&error);
+        }
+        possible = version;
     }
-    if (!args->dry_run) {
-        rv = finalize(cli, args->yes, preview, &version);
-    } else if (!cli->json && preview->known && preview->topic_count == 0 &&
-               version < preview->cluster_version_possible) {
-        printf("Finalizing deletes no records.\n");
-    }
-    possible = version > preview->cluster_version_possible ? version : preview->cluster_version_possible;
     if (cli->json) {
-        print_json(preview, version, possible);
-    } else if (rv == EXIT_OK) {
+        json_t *out = versions_json(version, possible);
+
+        json_object_set_new(out, "topics", json_array()); /* that would lose records */
+        json_print(out);
+    } else {
         print_versions(version, possible);
     }
-    cairn_upgrade_preview_free(preview);
-    return rv;
+    return EXIT_OK;
 }
 
 static int run_upgrade(struct cli *cli, const struct command *command, int argc, char **argv)
@@ -209,7 +115,7 @@ static int run_upgrade(struct cli *cli, const struct command *command, int argc,
         if (older < 0) {
             return cli_fail(&error);
         }
-        return older > 0 ? EXIT_FAILED : preview_and_finalize(cli, &args);
+        return older > 0 ? EXIT_FAILED : finalize(cli, &args);
     }
     if (cairn_admin_cluster_status(cli->client, cli_left_ms(cli), &status, &error) != 0) {
         return cli_fail(&error);
@@ -236,8 +142,7 @@ const struct command command_cluster_upgrade = {
                 "  cairn cluster upgrade --finalize --dry-run\n"
                 "  cairn cluster upgrade --finalize\n",
     .notes = "To upgrade a cluster, install the new release and restart the nodes one at a time. When all of them work "
-             "well, finalize the upgrade. Until then each node can be downgraded. If finalizing would let retention or "
-             "compaction delete records, the command lists them and asks first.",
+             "well, finalize the upgrade. Until then each node can be downgraded.",
     .args = upgrade_table,
     .run = run_upgrade,
 };

@@ -4,7 +4,6 @@
 #include "client/src/admin/admin_answer.h"
 #include "client/src/admin/admin_result.h"
 #include "proto/native/native.pb-c.h"
-#include "proto/native/upgrade.h"
 
 static size_t status_size(const Cairn__Native__ClusterStatusResponse *in)
 {
@@ -76,9 +75,8 @@ static struct cairn_cluster_status *status_build(Cairn__Native__ClusterStatusRes
     status->partitions_without_leader = in->partitions_without_leader;
     status->shards = shards_build(&m, in);
     status->shard_count = in->n_shards;
-    status->cluster_version = in->cluster_version != 0 ? in->cluster_version : UPGRADE_UNREPORTED_VERSION;
-    status->cluster_version_possible =
-        in->cluster_version != 0 ? in->cluster_version_possible : UPGRADE_UNREPORTED_VERSION;
+    status->cluster_version = in->cluster_version;
+    status->cluster_version_possible = in->cluster_version_possible;
     return status;
 }
 

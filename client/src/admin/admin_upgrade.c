@@ -2,18 +2,9 @@
 #include "client/src/admin/admin_result.h"
 #include "proto/native/merge.h"
 #include "proto/native/native.pb-c.h"
-#include "proto/native/upgrade.h"
 
 #define FINALIZE "finalize the upgrade"
 #define PREVIEW "preview the upgrade"
-
-/* False if finalizing might delete records, and some node would do so without asking. */
-static bool nodes_guard_records(const Cairn__Native__UpgradeClusterResponse *answer)
-{
-    return answer->cluster_version_possible >= UPGRADE_PREVIEW_VERSION ||
-           answer->cluster_version >= UPGRADE_LAST_DELETING_VERSION ||
-           answer->cluster_version >= answer->cluster_version_possible;
-}
 
 static int finalize(struct cairn_client *client, bool allow_deletion, uint32_t timeout_ms, uint32_t *version,
                     struct cairn_error *error)
@@ -36,23 +27,6 @@ static int finalize(struct cairn_client *client, bool allow_deletion, uint32_t t
 int cairn_admin_finalize_upgrade(struct cairn_client *client, uint32_t timeout_ms, uint32_t *version,
                                  struct cairn_error *error)
 {
-    Cairn__Native__UpgradeClusterRequest request = CAIRN__NATIVE__UPGRADE_CLUSTER_REQUEST__INIT;
-    Cairn__Native__UpgradeClusterResponse *answer;
-    bool guarded;
-    int rv;
-
-    request.timeout_ms = timeout_ms;
-    rv = admin_ask(client, &request, timeout_ms, FINALIZE, (void *)&answer, error);
-    if (rv != 0) {
-        return rv;
-    }
-    guarded = nodes_guard_records(answer);
-    message_free(answer);
-    if (!guarded) {
-        return error_set(error, ERR_REFUSED,
-                         FINALIZE ": records might be deleted, and some nodes are too old to count them: upgrade all "
-                                  "nodes to release 0.2.0 or later first");
-    }
     return finalize(client, false, timeout_ms, version, error);
 }
 
@@ -84,7 +58,7 @@ static struct cairn_upgrade_preview *preview_build(Cairn__Native__UpgradeCluster
     }
     *preview = (struct cairn_upgrade_preview){.cluster_version = answer->cluster_version,
                                               .cluster_version_possible = answer->cluster_version_possible,
-                                              .known = nodes_guard_records(answer),
+                                              .known = true,
                                               .topics = topics,
                                               .topic_count = answer->n_topics};
     return preview;

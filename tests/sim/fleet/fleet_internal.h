@@ -160,8 +160,6 @@ bool fleet_members_drawn(struct fleet *c); /* true: in this run they do, and the
 void fleet_members_start(struct fleet *c);
 void fleet_members_settle(struct fleet *c); /* after the faults */
 void fleet_members_shrink(struct fleet *c); /* to one node */
-/* The cluster version from which this seed upgrades: one of the two before the current one. */
-uint32_t fleet_older_version(const struct fleet *c);
 /* As "cairn node replace", for nodes that cannot start because the run has damaged their disks. Call it until they run. */
 void fleet_replace_destroyed_disks(struct fleet *c);
 

@@ -3,6 +3,7 @@
 #include <stdio.h>
 
 #include "node/cluster/cluster_internal.h"
+#include "node/fsm/metadata/metadata_upgrade.h"
 #include "tests/sim/fleet/fleet_internal.h"
 #include "tests/sim/fleet/fleet_zones.h"
 
@@ -52,7 +53,7 @@ static void configure(struct fleet_node *n, struct node_params *p)
     p->control.default_replication = c->n < 3 ? c->n : 3;
     cluster->rack = fleet_zones_rack(c, n->i);
     cluster->n_seeds = n->replaced || n->removed ? c->n : c->config.seeds; /* the first ones may be gone */
-    cluster->version_max = n->older ? fleet_older_version(c) : 0;
+    cluster->version_max = n->older ? METADATA_OLDEST_VERSION : 0;
     cluster->tls = (struct cluster_tls_params){
         .library = fleet_has_tls(c) ? &n->certificates.library : NULL, .dir = "/tls", .insecure = true};
     cluster->shards = c->config.shards;

@@ -11,6 +11,7 @@
 #include "node/control/control_internal.h"
 #include "node/fsm/cluster_features.h"
 #include "node/fsm/metadata/cluster_config.h"
+#include "node/fsm/metadata/metadata_upgrade.h"
 #include "tests/sim/fleet/fleet_internal.h"
 
 #define NODES 5
@@ -210,11 +211,6 @@ void fleet_replace_destroyed_disks(struct fleet *c)
     }
 }
 
-uint32_t fleet_older_version(const struct fleet *c)
-{
-    return METADATA_COMMAND_VERSION - 1 - fleet_choice(c, "older version", 2);
-}
-
 /* One node after the other becomes the newer program, and some go back. */
 static void change_program(struct fleet *c, struct fleet_node *n)
 {
@@ -368,7 +364,7 @@ void fleet_members_start(struct fleet *c)
     for (unsigned i = 0; i < c->n; i++) {
         c->nodes[i].older = c->workload.upgrades;
     }
-    oracle_older_programs(c->oracle, c->workload.upgrades ? fleet_older_version(c) : 0);
+    oracle_older_programs(c->oracle, c->workload.upgrades ? METADATA_OLDEST_VERSION : 0);
     sim_world_at(c->world, TICK_NS, tick, c);
 }
 

@@ -1,4 +1,4 @@
-/* Finalizing an upgrade deletes no records without consent, and does not happen by itself. */
+/* An older cluster reaches the oldest supported version by itself, loses no record by that, and does nothing before. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -10,28 +10,41 @@
 
 #include "node/cluster/cluster.h"
 #include "node/fsm/cluster_features.h"
-#include "proto/native/merge.h"
-#include "proto/native/restore.pb-c.h"
+#include "node/fsm/metadata/metadata_upgrade.h"
+#include "node/fsm/metadata/topic_config.h"
+#include "proto/native/cluster.pb-c.h"
 #include "tests/unit/node/fixture/access_calls.h"
 
 #define OLD_VERSION 2
 #define NODES 3
 #define DAY_MS (INT64_C(24) * 3600 * 1000)
-#define SETTLE_MS 10000
+#define SETTLE_MS 5000 /* less than the wait for an absent node */
+#define LONG_MS 30000
 
 static struct door d;
 
-static uint32_t version(void)
+static const struct metadata_fsm *metadata(void)
 {
-    return metadata_fsm_version(cluster_metadata(node_cluster(d.nodes[0].node)));
+    return cluster_metadata(node_cluster(d.nodes[0].node));
 }
 
-static int open_old_cluster(void **state)
+static uint32_t version(void)
+{
+    return metadata_fsm_version(metadata());
+}
+
+static bool serves(unsigned id)
+{
+    return cluster_is_current(node_cluster(d.nodes[id - 1].node));
+}
+
+static void open_cluster(uint32_t version_max, bool has_late_founder)
 {
     door_defaults(&d);
-    d.version_max = OLD_VERSION;
+    d.version_max = version_max;
+    d.late_founder = has_late_founder;
     door_open(&d, NODES);
-    return 0;
+    door_run(&d, SETTLE_MS);
 }
 
 static int close_cluster(void **state)
@@ -40,15 +53,20 @@ static int close_cluster(void **state)
     return 0;
 }
 
-static void restart_with(uint32_t version_max, unsigned nodes)
+/* Stops all nodes, and starts the first @nodes with this program. */
+static void upgrade(unsigned nodes)
 {
-    d.version_max = version_max;
-    for (unsigned id = 1; id <= nodes; id++) {
-        door_kill(&d, id);
-        door_run(&d, 100);
-        door_start(&d, id);
-        door_run(&d, SETTLE_MS);
+    for (unsigned id = 1; id <= NODES; id++) {
+        if (d.nodes[id - 1].node != NULL) {
+            door_kill(&d, id);
+        }
     }
+    door_run(&d, 100);
+    d.version_max = 0;
+    for (unsigned id = 1; id <= nodes; id++) {
+        door_start(&d, id);
+    }
+    door_run(&d, SETTLE_MS);
 }
 
 static void set_config(const char *topic, const char *key, const char *value)
@@ -92,172 +110,156 @@ static int64_t log_start(const struct uuid *topic)
     return offset;
 }
 
-static int finalize(bool allow_deletion)
+static const char *config(const struct uuid *topic, const char *key)
 {
-    Cairn__Native__UpgradeClusterRequest m = CAIRN__NATIVE__UPGRADE_CLUSTER_REQUEST__INIT;
-
-    m.finalize = true;
-    m.allow_deletion = allow_deletion;
-    return access_call(door_connect(&d, 1), CALL_UPGRADE_CLUSTER, &m.base);
+    return metadata_topic_config(metadata_fsm_topic(metadata(), topic), key);
 }
 
-static void expect_preview(const char *topic, uint64_t expired, uint64_t compactable, uint32_t unknown)
+/* The last node calls the others, as it does while it runs release 0.7.0. */
+static void call_as_old_release(void)
 {
-    Cairn__Native__UpgradeClusterRequest m = CAIRN__NATIVE__UPGRADE_CLUSTER_REQUEST__INIT;
-    Cairn__Native__UpgradeClusterResponse *preview;
-    struct door_conn *c = door_connect(&d, 1);
-    struct door_answer *a;
-    unsigned found = 0;
+    Cairn__Cluster__PeerHello hello = CAIRN__CLUSTER__PEER_HELLO__INIT;
+    struct uuid disk_id = metadata_fsm_node(metadata(), NODES)->disk_id;
+    char release[] = "0.7.0";
 
-    m.preview = true;
-    a = door_wait(c, door_send(c, CALL_UPGRADE_CLUSTER, &m.base, NULL, 0), 60000);
-    assert_int_equal(a->header.status, 0);
-    preview = cairn__native__upgrade_cluster_response__unpack(NULL, a->header.message_length, a->message);
-    for (size_t i = 0; i < preview->n_topics; i++) {
-        if (strcmp(preview->topics[i]->topic, topic) == 0) {
-            assert_int_equal(preview->topics[i]->expired_records, expired);
-            assert_int_equal(preview->topics[i]->compactable_records, compactable);
-            assert_int_equal(preview->topics[i]->unknown_partitions, unknown);
-            found++;
-        }
+    hello.protocol_min = 1;
+    hello.protocol_max = 1;
+    hello.node = NODES;
+    hello.disk_id = (ProtobufCBinaryData){.len = sizeof disk_id.bytes, .data = disk_id.bytes};
+    hello.node_version = release;
+    for (unsigned id = 1; id < NODES; id++) {
+        struct door_conn *c = door_connect_peer(&d, id);
+
+        door_send(c, CALL_PEER_HELLO, &hello.base, NULL, 0);
+        door_run(&d, 100);
+        door_disconnect(c);
     }
-    assert_int_equal(found, 1);
-    message_free(preview);
-    door_answer_free(a);
 }
 
-static void deleting_old_records_needs_consent(void **state)
+static void a_cluster_of_each_version_is_raised(void **state)
 {
-    struct uuid old = fill("old", NODES, 4, 30 * DAY_MS);
+    for (uint32_t old = OLD_VERSION; old < METADATA_OLDEST_VERSION; old++) {
+        open_cluster(old, false);
+        assert_int_equal(version(), old);
+        upgrade(NODES);
+        assert_int_equal(version(), METADATA_OLDEST_VERSION);
+        for (unsigned id = 1; id <= NODES; id++) {
+            assert_true(serves(id));
+        }
+        door_close(&d);
+    }
+}
 
-    fill("almost", NODES, 1, 7 * DAY_MS - DAY_MS / 2);
-    fill("new", NODES, 1, 0);
-    restart_with(0, NODES);
-    expect_preview("old", 12, 0, 0);
-    expect_preview("almost", 3, 0, 0);
-    expect_preview("new", 0, 0, 0);
-    assert_int_equal(finalize(false), ERR_REFUSED);
-    assert_int_equal(version(), OLD_VERSION);
-    assert_int_equal(finalize(true), 0);
-    assert_int_equal(version(), METADATA_COMMAND_VERSION);
+static void topics_that_kept_all_records_go_on_keeping_them(void **state)
+{
+    open_cluster(OLD_VERSION, false);
+    struct uuid old = fill("old", NODES, 4, 30 * DAY_MS);
+    struct uuid large = fill("large", NODES, 4, 0);
+    struct uuid table = fill("table", NODES, 4, 0);
+
+    set_config("large", "retention.ms", "-1");
+    set_config("large", "retention.bytes", "0");
+    set_config("table", "cleanup.policy", "compact");
+    upgrade(NODES);
+    assert_int_equal(version(), METADATA_OLDEST_VERSION);
+    door_run(&d, 2 * RETENTION_STAY_MS);
+    assert_int_equal(log_start(&old), 0);
+    assert_int_equal(log_start(&large), 0);
+    assert_string_equal(config(&table, "cleanup.policy"), "delete");
+    assert_string_equal(config(&table, "retention.ms"), "-1");
+
+    set_config("old", "retention.ms", "604800000");
+    upgrade(NODES);
     door_run(&d, 2 * RETENTION_STAY_MS);
     assert_int_equal(log_start(&old), 4);
 }
 
-static void size_limits_and_compaction_need_consent(void **state)
+static void configs_that_were_in_force_stay(void **state)
 {
-    fill("t", NODES, 4, 0);
-    restart_with(0, NODES);
-    set_config("t", "retention.bytes", "0");
-    expect_preview("t", 12, 0, 0);
-    assert_int_equal(finalize(false), ERR_REFUSED);
-    set_config("t", "cleanup.policy", "compact");
-    expect_preview("t", 0, 12, 0);
-    assert_int_equal(finalize(false), ERR_REFUSED);
-    assert_int_equal(version(), OLD_VERSION);
+    open_cluster(METADATA_OLDEST_VERSION - 1, false);
+    struct uuid t = fill("t", NODES, 0, 0);
+
+    set_config("t", "cleanup.policy", "compact,delete");
+    upgrade(NODES);
+    assert_int_equal(version(), METADATA_OLDEST_VERSION);
+    assert_string_equal(config(&t, "cleanup.policy"), "compact,delete");
+    assert_string_equal(config(&t, "retention.ms"), "604800000");
 }
 
-static void with_nothing_to_lose_no_consent_is_needed(void **state)
+static void a_node_that_is_gone_blocks_nothing_and_can_return(void **state)
 {
-    struct uuid kept = fill("kept", NODES, 4, 30 * DAY_MS);
+    open_cluster(METADATA_OLDEST_VERSION - 1, false);
+    struct metadata_node before = *metadata_fsm_node(metadata(), NODES);
 
-    fill("new", NODES, 1, 0);
-    fill("empty", NODES, 0, 0);
-    restart_with(0, NODES);
-    set_config("kept", "retention.ms", "-1");
-    set_config("empty", "cleanup.policy", "compact");
-    assert_int_equal(finalize(false), 0);
-    assert_int_equal(version(), METADATA_COMMAND_VERSION);
-    door_run(&d, 2 * RETENTION_STAY_MS);
-    assert_int_equal(log_start(&kept), 0);
-}
+    upgrade(NODES - 1);
+    assert_false(serves(1));
+    door_run(&d, LONG_MS);
+    assert_int_equal(version(), METADATA_OLDEST_VERSION);
+    assert_true(serves(1));
 
-static void partitions_that_cannot_be_counted_need_consent(void **state)
-{
-    fill("t", 1, 1, 0);
-    restart_with(7, NODES);
-    restart_with(0, NODES - 1);
-    expect_preview("t", 0, 0, NODES); /* the last node does not know the question */
-    assert_int_equal(finalize(false), ERR_LEADER_NOT_READY);
-    restart_with(0, NODES);
-    door_kill(&d, NODES);
-    door_run(&d, SETTLE_MS);
-    expect_preview("t", 0, 0, 1);
-    assert_int_equal(finalize(false), ERR_LEADER_NOT_READY);
-    assert_int_equal(version(), OLD_VERSION);
-}
+    const struct metadata_node *after = metadata_fsm_node(metadata(), NODES);
 
-static void a_founder_that_registers_after_the_upgrade_does_not_finalize_it(void **state)
-{
-    const struct metadata_fsm *m;
-
-    door_defaults(&d);
-    d.version_max = OLD_VERSION;
-    d.late_founder = true;
-    door_open(&d, NODES);
-    door_run(&d, SETTLE_MS);
-    restart_with(0, NODES - 1);
-    m = cluster_metadata(node_cluster(d.nodes[0].node));
-    assert_false(metadata_fsm_node(m, NODES)->told);
+    assert_string_equal(after->peer_address, before.peer_address);
+    assert_int_equal(after->n_listeners, before.n_listeners);
+    assert_int_equal(after->metadata_replica, before.metadata_replica);
     door_start(&d, NODES);
-    door_run(&d, 60 * SETTLE_MS);
-    assert_int_equal(metadata_fsm_version_possible(m), METADATA_COMMAND_VERSION);
-    assert_int_equal(version(), OLD_VERSION);
+    door_run(&d, SETTLE_MS);
+    assert_true(serves(NODES));
 }
 
-static void new_bucket_settings_wait_for_the_upgrade(void **state)
+static void nothing_happens_while_an_old_release_runs(void **state)
 {
-    static const char *const configs[][2] = {{"bucket.endpoint", "http://{bucket}.host"},
-                                             {"bucket.storage.class", "STANDARD_IA"},
-                                             {"bucket.sse", "aws:kms"},
-                                             {"bucket.sse.kms.key.id", "key"},
-                                             {"bucket.url", "az://container"}};
-    Cairn__Native__RestoreRequest restore = CAIRN__NATIVE__RESTORE_REQUEST__INIT;
+    open_cluster(OLD_VERSION, false);
+    fill("t", NODES, 1, 0);
+    uint64_t revision = metadata_fsm_revision(metadata());
 
-    door_defaults(&d);
-    d.version_max = BUCKET_STORES_VERSION - 1;
-    door_open(&d, NODES);
-    struct door_conn *c = door_connect_admin(&d, 1);
-    for (size_t i = 0; i < sizeof configs / sizeof configs[0]; i++) {
-        assert_int_equal(access_wait(c, access_send_config(c, configs[i][0], configs[i][1])), ERR_VERSION);
+    upgrade(NODES - 1);
+    access_send_config(door_connect_admin(&d, 1), "heal.enable", "false");
+    /* By then the leader has tried to commit that the node is missing. */
+    for (uint32_t ms = 0; ms < 10 * LONG_MS; ms += SETTLE_MS) {
+        call_as_old_release();
+        door_run(&d, SETTLE_MS);
     }
-    assert_int_equal(access_wait(c, access_send_config(c, "bucket.endpoint", "http://host")), 0);
-    restore.action = CAIRN__NATIVE__RESTORE_ACTION__RESTORE_PLAN;
-    restore.request_id = 1;
-    restore.url = (char *)(uintptr_t)"az://container";
-    assert_int_equal(access_call(c, CALL_RESTORE, &restore.base), ERR_VERSION);
+    assert_int_equal(metadata_fsm_revision(metadata()), revision);
+    assert_int_equal(version(), OLD_VERSION);
+    assert_false(serves(1));
+    assert_false(serves(2));
+    door_run(&d, LONG_MS);
+    assert_int_equal(version(), METADATA_OLDEST_VERSION);
+    assert_true(serves(1));
+}
+
+static void a_founder_that_never_registered_costs_no_records(void **state)
+{
+    struct uuid t;
+
+    open_cluster(OLD_VERSION, true);
+    assert_false(metadata_fsm_node(metadata(), NODES)->told);
+    assert_int_equal(door_create_topic(&d, "t", 1, 1, &t), 0);
+    upgrade(NODES);
+    assert_int_equal(version(), METADATA_OLDEST_VERSION);
+    assert_string_equal(config(&t, "retention.ms"), "-1");
 }
 
 static void a_new_cluster_gets_its_version_without_a_founder_that_never_registers(void **state)
 {
-    Cairn__Native__ConsumerHeartbeatRequest beat = CAIRN__NATIVE__CONSUMER_HEARTBEAT_REQUEST__INIT;
-    Cairn__Native__FindCoordinatorRequest find = CAIRN__NATIVE__FIND_COORDINATOR_REQUEST__INIT;
-
-    door_defaults(&d);
-    d.late_founder = true;
-    door_open(&d, NODES);
-    door_run(&d, 2000);
-    beat.group = beat.member = (char *)(uintptr_t)"g";
-    find.groups = &beat.group;
-    find.n_groups = 1;
-    assert_int_equal(access_call(door_connect(&d, 1), CALL_FIND_COORDINATOR, &find.base), 0);
-    /* Meanwhile, members of the new group protocol are told to retry. */
-    assert_int_equal(access_call(door_connect(&d, 1), CALL_CONSUMER_HEARTBEAT, &beat.base), ERR_NOT_COORDINATOR);
-    assert_true(version() < METADATA_COMMAND_VERSION);
-    door_run(&d, SETTLE_MS);
+    open_cluster(0, true);
+    assert_true(serves(1));
+    assert_in_range(version(), METADATA_OLDEST_VERSION, METADATA_COMMAND_VERSION);
+    door_run(&d, LONG_MS);
+    assert_false(metadata_fsm_node(metadata(), NODES)->told);
     assert_int_equal(version(), METADATA_COMMAND_VERSION);
 }
 
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(deleting_old_records_needs_consent, open_old_cluster, close_cluster),
-        cmocka_unit_test_setup_teardown(size_limits_and_compaction_need_consent, open_old_cluster, close_cluster),
-        cmocka_unit_test_setup_teardown(with_nothing_to_lose_no_consent_is_needed, open_old_cluster, close_cluster),
-        cmocka_unit_test_setup_teardown(partitions_that_cannot_be_counted_need_consent, open_old_cluster,
-                                        close_cluster),
-        cmocka_unit_test_teardown(a_founder_that_registers_after_the_upgrade_does_not_finalize_it, close_cluster),
-        cmocka_unit_test_teardown(new_bucket_settings_wait_for_the_upgrade, close_cluster),
+        cmocka_unit_test(a_cluster_of_each_version_is_raised),
+        cmocka_unit_test_teardown(topics_that_kept_all_records_go_on_keeping_them, close_cluster),
+        cmocka_unit_test_teardown(configs_that_were_in_force_stay, close_cluster),
+        cmocka_unit_test_teardown(a_node_that_is_gone_blocks_nothing_and_can_return, close_cluster),
+        cmocka_unit_test_teardown(nothing_happens_while_an_old_release_runs, close_cluster),
+        cmocka_unit_test_teardown(a_founder_that_never_registered_costs_no_records, close_cluster),
         cmocka_unit_test_teardown(a_new_cluster_gets_its_version_without_a_founder_that_never_registers, close_cluster),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -42,6 +42,35 @@ static void round_trip(void **state)
     assert_true(uuid_is_nil(&out.id.cluster_id));
 }
 
+static void a_release_before_the_last_one_is_refused(void **state)
+{
+    static const struct {
+        const char *release;
+        int result;
+    } cases[] = {{"0.1.0", ERR_VERSION}, {"0.7.0", ERR_VERSION}, {"0.7.12", ERR_VERSION}, {HELLO_OLDEST_RELEASE, 0},
+                 {"0.100.0", 0},         {"1.0.0", 0},           {"" /* this one */, 0}};
+    static const struct hello_boots boots;
+    struct transport_identity own = self();
+
+    for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
+        struct hello in = sample();
+        struct hello out;
+        uint8_t bytes[HELLO_MESSAGE_MAX];
+        char text[ERRMSG_SIZE] = "";
+        size_t length;
+
+        strcpy(in.release, cases[i].release);
+        assert_int_equal(hello_encode(&in, bytes, sizeof(bytes), &length), 0);
+        assert_int_equal(hello_decode(bytes, length, &out), 0);
+        assert_int_equal(hello_check(&out, &own, 0, &boots, text), cases[i].result);
+        if (cases[i].result != 0) {
+            assert_non_null(strstr(text, cases[i].release));
+            assert_non_null(strstr(text, "upgrade the nodes to " HELLO_OLDEST_RELEASE " first"));
+            assert_non_null(strstr(text, "stop all nodes and then start them with the new release"));
+        }
+    }
+}
+
 static void the_longest_hello_fits(void **state)
 {
     struct hello in = sample();
@@ -236,6 +265,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(round_trip),
+        cmocka_unit_test(a_release_before_the_last_one_is_refused),
         cmocka_unit_test(the_longest_hello_fits),
         cmocka_unit_test(impossible_fields_are_malformed),
         cmocka_unit_test(the_matrix),
