@@ -66,8 +66,9 @@ static bool is_forwarded(const struct admin_call *a)
 }
 
 /* Starts the call, or sets a->status. */
-static void begin(struct admin_call *a, bool forwarded)
+static void begin(struct admin_call *a)
 {
+    bool forwarded = is_forwarded(a);
     Cairn__Native__ForwardRequest m = CAIRN__NATIVE__FORWARD_REQUEST__INIT;
     struct start start = {a, a->request, a->target};
 
@@ -100,11 +101,6 @@ static void await(struct admin_call *a)
 static int finish(struct admin_call *a, const char *what, struct cairn_error *error)
 {
     await(a);
-    if (is_forwarded(a) && (a->status == ERR_UNKNOWN_CALL || a->status == ERR_VERSION)) {
-        a->target = 0; /* too old to forward: it answers by itself */
-        begin(a, false);
-        await(a);
-    }
     char waited[32] = "";
     if (a->status == ERR_TIMEOUT) {
         snprintf(waited, sizeof waited, "no answer in %u ms: ", a->timeout_ms);
@@ -126,7 +122,7 @@ void admin_call_begin(struct admin_call *a)
 
     assert(a->pinned || a->target != 0 || route == CALL_ROUTE_ANY || route == CALL_ROUTE_GROUP ||
            route == CALL_ROUTE_TRANSACTION);
-    begin(a, is_forwarded(a));
+    begin(a);
 }
 
 int admin_call_end(struct admin_call *a, const char *what, void *answer, struct cairn_error *error)

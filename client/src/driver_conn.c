@@ -78,7 +78,7 @@ static const char *reason_of(const struct uv_conn *uc)
     if (uc->answered || err_from_uv(uc->uv_err) != ERR_CLOSED || uc->host[0] == '\0') {
         return uc->uv_err != 0 ? uv_strerror(uc->uv_err) : NULL;
     }
-    return uc->tls == NULL ? "closed without an answer; does the listener require TLS, or is it a Kafka port before 0.2.0?"
+    return uc->tls == NULL ? "closed without an answer; does the listener require TLS?"
            : uc->secure    ? "closed after the TLS handshake; the node's log says why"
                            : "closed in the TLS handshake; is TLS off there, or has the node no valid certificate?";
 }

@@ -387,7 +387,7 @@ def losses_through_configs(u):
         "topic alter heir -c cleanup.policy=compact": "cannot be counted",
         "topic alter heir -c retention.bytes=1": "of the oldest records",
         "topic alter heir -c once.partitioner=crc32": "moves keys",
-        "topic alter own -c retention.ms=1d -c no.such.key=1": "up to 3 records",  # no review, as from an older node
+        "topic alter own -c retention.ms=1d -c no.such.key=1": "cannot tell",
         "mirror alter m --copy-configs retention.ms": "cannot tell",
         "mirror alter m --local-configs retention.ms": "their own retention.ms at once",
     }.items():

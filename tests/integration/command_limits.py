@@ -97,7 +97,7 @@ def large_files(cairn):
     cairn.run("schema register s --file huge", 1, f"at most {4 * MIB} bytes")
     cairn.run("consume t --cursor huge", 1, f"at most {MIB} bytes")
     write(cairn, "huge", size=1024 * MIB)
-    cairn.run("rebalance apply huge --yes", 1, "not text")
+    cairn.run("rebalance apply huge --yes", 1, "has a zero byte")
     write(cairn, "plan", '{\n"moves": [,]}')
     cairn.run("rebalance apply plan --yes", 1, "plan, line 2")
     cairn.run("produce t --input file huge", 1, "limit of 256 MiB")

@@ -172,12 +172,12 @@ def groups(u):
     u.run("group delete pods --dry-run", "has members", 1)
     u.run("group delete nobody --dry-run", "nobody", 1)
     u.run(f"group delete {WIDE_GROUP} --dry-run", "could be deleted")
-    u.run("group list --t 60s", WIDE_GROUP)
+    u.run("group list --timeout 60s", WIDE_GROUP)
 
 
 def configs(u):
     u.run("topic alter hostile --replication 1 --dry-run", "could be altered")
-    u.run("topic alter hostile --re 1 --partition 2 --w --o json --dry-run", '"altered": false')
+    u.run("topic alter hostile --replicas 1 --partitions 2 --wait -o json --dry-run", '"altered": false')
     u.run("topic alter hostile --once-by key --window 1h --refuse -c retention.ms=30d")
     for setting in "once.by=key", "once.window.ms=3600000", "once.repeat=refuse", "retention.ms=2592000000":
         u.run("topic describe hostile", setting)

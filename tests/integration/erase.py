@@ -232,7 +232,8 @@ def keys(cairn):
     equal({c["name"]: c["kind"] for c in plan["copies"]}, hints | {"reader.retry": "retry", "reader.failed": "retry"})
     equal({c["name"] for c in plan["of_other_groups"]}, {"dlq.stranger", "stranger.retry", "stranger.failed"})
     check("stranger" not in cairn.run("erase key payments c-1 --dry-run", says="other topics: 3"), "a needless hint")
-    file.with_name("odd.txt").write_bytes(b"c-1\n\nZo\xeb\nc-2\xc2\xa0\n")
+    file.with_name("odd.txt").write_text("c-1\n\nnobody\nc-2\u00a0\n", "utf-8")
+    file.with_name("latin.txt").write_text("c-1\n\nZoë\n", "latin-1")
     cairn.run("topic create gone -p 1")
     cairn.run("topic delete gone")
     for line, status, says in (
@@ -246,7 +247,7 @@ def keys(cairn):
         ("gone c-1", 1, "topic purge"),
         ("orders c-1 payments --dry-run", 0, "key number 2: a topic has this name"),
         ("orders c-1,c-2 --dry-run", 0, "key number 1: a comma"),
-        ("orders --keys-file odd.txt --dry-run", 0, "line 3: not UTF-8"),
+        ("orders --keys-file latin.txt", 2, "latin.txt: line 3 is not valid UTF-8"),
         ("orders --keys-file odd.txt --dry-run", 0, "line 4: a blank or an invisible character"),
         ("orders --keys-file odd.txt --dry-run", 0, "line 3, 4: no record has the key"),
     ):

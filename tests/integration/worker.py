@@ -19,8 +19,8 @@ def prepare_group(cairn, group, flags=""):
     cairn.run(f"group retries {group} on --order key {flags}")
 
 
-def try_calls(nodes_dir, build_dir, warnings):
-    with Cluster.started(nodes_dir, nodes=1) as cluster:
+def worker_calls(env):
+    with Cluster.started(env.build_dir, nodes=1) as cluster:
         cairn = Cairn(cluster)
         for topic in "work", "receipts", "small --config max.message.bytes=2000":
             cairn.run(f"topic create {topic} --partitions 1")
@@ -29,9 +29,8 @@ def try_calls(nodes_dir, build_dir, warnings):
         for group in "loop", "results", "cron", "bulk", "early", "missing", "paused", "helper":
             prepare_group(cairn, group, "--attempts 2 --first-delay 10ms")
         cairn.run("config alter group.dropping.share.auto.offset.reset=earliest")
-        program = Path(build_dir, "tests/integration/examples/worker_calls")
-        said = subprocess.check_output([program, cluster.bootstrap()], text=True, timeout=LIMIT_S)
-        check(said == f"{warnings} workers warned of the version\n", said)
+        program = Path(env.build_dir, "tests/integration/examples/worker_calls")
+        subprocess.run([program, cluster.bootstrap()], check=True, timeout=LIMIT_S)
         receipts = sorted(map(int, cairn.run("consume receipts").split()))
         check(receipts == list(range(2, JOBS)), f"the receipts are {receipts}")
         cairn.until("dead list results --key 0", says="send to receipts")
@@ -159,6 +158,6 @@ def worker_documented(env):
 
 TESTS = {
     "worker_documented": worker_documented,
-    "worker_calls": lambda env: try_calls(env.build_dir, env.build_dir, 0),
+    "worker_calls": worker_calls,
     "worker_ledger": worker_ledger,
 }

@@ -87,7 +87,9 @@ def refusals(cairn):
     check(send(cluster, "few", "a", "v", PAST) == "INVALID_RECORD", "the target's schema is not checked")
     check(send(cluster, "few", "a", value, PAST) is None, "a record that fits the target's schema is refused")
     check(send(cluster, "few", "b", value, PAST) == "POLICY_VIOLATION", "a full partition takes a record")
-    cairn.run("produce few -K : --input raw --header deliver_at=1000000000000", 1, "schedule.max.pending", "b:\0\0\0\0\1\2v\n")
+    cairn.run(
+        "produce few -K : --input raw --header deliver_at=1000000000000", 1, "schedule.max.pending", "b:\0\0\0\0\1\2v\n"
+    )
     check(send(cluster, "few", "a", None, {}) is None, "a full partition refuses a cancellation")
 
 

@@ -197,106 +197,14 @@ static const char *plain_value(const struct cairn_setting *change)
     return units_setting(change->name, change->value, number) ? apply_format("%s", number) : change->value;
 }
 
-static void plan_topic(const struct plan *p, const Topic *before, const Topic *after, json_t *losses)
-{
-    if (before->configs_hidden) {
-        add_unknown(losses, before->name, LOSS_UNKNOWN_CONFIGS);
-    } else {
-        add_reviewed(p->live.cli, loss_of_topic(p, before, after), losses);
-    }
-}
-
-static void plan_in_topic(const struct plan *p, const char *name, Topic changes, json_t *losses)
-{
-    const Topic *before = item_value(p->live.topics, name);
-    struct item *changed = NULL;
-    Topic after = {0};
-
-    if (before == NULL) {
-        add_unknown(losses, name, "it does not exist, or you may not describe it");
-        return;
-    }
-    for (size_t i = changes.n_configs + before->n_configs; i > 0; i--) { /* the last value of a key applies */
-        KeyValue *c = i > before->n_configs ? changes.configs[i - 1 - before->n_configs] : before->configs[i - 1];
-        if (item_find(changed, c->key) == NULL) {
-            APPEND(after.configs, after.n_configs, c);
-            item_add(&changed, c->key, NULL);
-        }
-    }
-    plan_topic(p, before, &after, losses);
-}
-
-static bool may_purge(struct plan *p, const char *retention_ms)
-{
-    const Cairn__Native__DeletedTopicsResponse *deleted = live_deletions(&p->live); /* the oldest comes first */
-
-    return p->live.status != EXIT_OK || p->live.definitions->some_hidden ||
-           (deleted != NULL && deleted->n_topics > 0 &&
-            wall_clock_ms() - deleted->topics[0]->deleted_ms >= strtoll(retention_ms, NULL, 10));
-}
-
-static void plan_in_cluster(struct plan *p, Topic changes, json_t *losses)
-{
-    Topic any = {.name = admin_borrow("")};
-
-    for (size_t i = 0; i < changes.n_configs; i++) {
-        struct live_config *config = item_value(p->live.configs, changes.configs[i]->key);
-        if (config != NULL) {
-            config->after = changes.configs[i]->value;
-        }
-    }
-    item_for_each (config, p->live.configs) {
-        const char *loss = loss_of_config(p, config->key);
-        if (loss != NULL) {
-            const char *to = plan_config(p, config->key, true);
-            const char *text = apply_format("this change %s: %s changes from %s to %s", loss, config->key,
-                                            plan_config(p, config->key, false), to);
-            add_loss(losses, "", text, NULL, !text_begins(config->key, "deleted.") || may_purge(p, to));
-        }
-    }
-    if (!loss_defaults_change(p)) {
-        return;
-    }
-    item_for_each (topic, p->live.topics) {
-        plan_topic(p, topic->value, topic->value, losses);
-    }
-    const ConfigLoss *inherited = loss_of_topic(p, &any, &any);
-    topic_set_config(&any, "cleanup.policy", "compact,delete");
-    if (inherited == NULL && loss_of_topic(p, &any, &any) == NULL) {
-        return;
-    }
-    item_for_each (topic, live_deleted_topics(&p->live)) {
-        add_loss(losses, topic->key, config_loss_unknown(topic->key, LOSS_UNKNOWN_DELETED), NULL, false);
-    }
-    if (p->live.definitions->some_hidden || p->live.status != EXIT_OK) {
-        add_unknown(losses, "", p->live.status != EXIT_OK ? p->live.why : LOSS_UNKNOWN_HIDDEN);
-    }
-}
-
-/* Without a review, the change is judged like a plan of cairn apply. False: the cluster has not answered. */
-static bool plan_losses(struct plan *p, const char *topic, Topic changes, json_t *losses)
-{
-    if (!live_read_topics(&p->live) || (topic == NULL && !live_read_configs(&p->live))) {
-        add_unknown(losses, topic != NULL ? topic : "", p->live.why);
-        return false;
-    }
-    if (topic != NULL) {
-        plan_in_topic(p, topic, changes, losses);
-    } else {
-        plan_in_cluster(p, changes, losses);
-    }
-    return true;
-}
-
 json_t *config_loss_find(struct cli *cli, const char *topic, const struct cairn_setting *changes, size_t n)
 {
-    struct plan p = {.live = {.cli = cli, .quiet = true}, .only_warns = true};
     uint32_t timeout_ms = cli->timeout_ms;
     uint64_t deadline_ns = cli->deadline_ns;
     json_t *losses = json_array();
     bool may_lose = false;
     bool may_warn = false;
-    bool has_answered = true;
+    const char *why;
     Topic plain = {0};
 
     for (const struct cairn_setting *c = changes; c < changes + n; c++) {
@@ -309,7 +217,7 @@ json_t *config_loss_find(struct cli *cli, const char *topic, const struct cairn_
         return losses;
     }
     cli->timeout_ms = timeout_ms / 3 + 1;
-    const ChangeReview *review = live_review(&p.live, topic, plain);
+    const ChangeReview *review = live_review(cli, topic, plain, &why);
     cli->timeout_ms = review != NULL ? timeout_ms / 2 + 1 : cli->timeout_ms;
     cli_answered(cli);
     cli_limit(0);
@@ -318,11 +226,11 @@ json_t *config_loss_find(struct cli *cli, const char *topic, const struct cairn_
         add_reviewed(cli, review->losses[i], losses);
     }
     if (review == NULL && may_lose) {
-        has_answered = plan_losses(&p, topic, plain, losses);
+        add_unknown(losses, topic != NULL ? topic : "", why);
     }
     cli->timeout_ms = timeout_ms;
     cli_answered(cli);
-    if (!has_answered || (review == NULL && !may_lose)) { /* without a cluster, the command ends after one --timeout */
+    if (review == NULL) { /* without a cluster, the command ends after one --timeout */
         cli->deadline_ns = deadline_ns;
     }
     apply_release();

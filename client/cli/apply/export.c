@@ -268,7 +268,7 @@ static void export_rules(struct export *e)
         json_array_append_new(json_object_get(entry, "operations"), json_string(acl_operation_name(a->operation)));
         last = a;
     }
-    if (e->live.roles != NULL) { /* older releases refuse a file with this key */
+    if (e->live.roles != NULL) {
         export_roles(e);
     }
 }
@@ -380,7 +380,7 @@ static void export_schemas(struct export *e)
 /* A file cannot declare keys, and producers would create others under the same names. */
 static void leave_out_keys(struct export *e)
 {
-    const json_t *keks = live_registry(&e->live, "GET", NULL, "/dek-registry/v1/keks"); /* older nodes: 404 */
+    const json_t *keks = live_registry(&e->live, "GET", NULL, "/dek-registry/v1/keks");
 
     for (size_t i = 0; i < json_array_size(keks); i++) {
         const char *kek = json_string_value(json_array_get(keks, i));

@@ -8,7 +8,6 @@
 #include "proto/native/operate.pb-c.h"
 #include "proto/schema/json_printer.h"
 
-#define UNDELETE_CLUSTER_VERSION 8
 #define SETTINGS_PAGE 500u /* subjects; so that an answer fits in a frame */
 
 static void fail(struct live *l, int status, const char *why)
@@ -51,8 +50,8 @@ bool live_read_topics(struct live *l)
     m.definitions = true;
     m.long_answer = true;
     l->definitions = ask(l, &m.base, "list topics");
-    if (l->status == EXIT_OK && (l->definitions == NULL || l->definitions->cluster_version == 0)) {
-        fail(l, EXIT_FAILED, "this command needs nodes of release 0.3.0: upgrade the cluster first");
+    if (l->status == EXIT_OK && l->definitions == NULL) {
+        fail(l, EXIT_FAILED, "you may not list the topics");
     }
     for (size_t i = 0; l->status == EXIT_OK && l->definitions != NULL && i < l->definitions->n_topics; i++) {
         item_add(&l->topics, l->definitions->topics[i]->name, l->definitions->topics[i]);
@@ -68,24 +67,24 @@ const ChangeReview *live_review_of(const ProtobufCMessage *answer)
     return f != NULL ? *(ChangeReview *const *)(const void *)((const char *)answer + f->offset) : NULL;
 }
 
-const ChangeReview *live_review(const struct live *l, const char *topic, Topic changes)
+const ChangeReview *live_review(struct cli *cli, const char *topic, Topic changes, const char **why)
 {
     Cairn__Native__AlterTopicRequest alter = CAIRN__NATIVE__ALTER_TOPIC_REQUEST__INIT;
     Cairn__Native__ClusterConfigRequest config = CAIRN__NATIVE__CLUSTER_CONFIG_REQUEST__INIT;
-    struct live trial = {.cli = l->cli, .quiet = true};
+    struct live trial = {.cli = cli, .quiet = true, .why = "the node has not reviewed it"};
+    const ProtobufCMessage *request = topic != NULL ? &alter.base : &config.base;
 
-    if (topic != NULL) {
-        alter.trial = admin_borrow(topic);
-        alter.configs = changes.configs;
-        alter.n_configs = changes.n_configs;
-        return live_review_of(ask(&trial, &alter.base, "trial"));
-    }
+    alter.trial = admin_borrow(topic);
+    alter.configs = changes.configs;
+    alter.n_configs = changes.n_configs;
     config.changes = changes.configs;
     config.n_changes = changes.n_configs;
     config.validate_only = true;
     config.force = true; /* the real request says whether that is needed */
     config.long_answer = true;
-    return live_review_of(ask(&trial, &config.base, "trial"));
+    const ChangeReview *review = live_review_of(ask(&trial, request, "trial"));
+    *why = trial.why;
+    return review;
 }
 
 bool live_read_configs(struct live *l)
@@ -119,8 +118,7 @@ const Cairn__Native__DescribeAccessResponse *live_describe_access(struct live *l
     const Cairn__Native__DescribeAccessResponse *answer = ask(l, &m->base, "list access");
 
     if (answer != NULL && (answer->items == NULL || answer->caller == NULL || answer->n_equal != m->n_compare)) {
-        (void)fputs("cairn: a node runs an older release: finish the upgrade first\n", stderr);
-        l->status = EXIT_FAILED;
+        fail(l, EXIT_FAILED, "list access: the answer is incomplete");
     }
     return l->status == EXIT_OK ? answer : NULL;
 }
@@ -182,23 +180,14 @@ bool live_read_quotas(struct live *l)
     return read_access(l, 1u << ACCESS_QUOTAS);
 }
 
-const Cairn__Native__DeletedTopicsResponse *live_deletions(struct live *l)
-{
-    Cairn__Native__DeletedTopicsRequest m = CAIRN__NATIVE__DELETED_TOPICS_REQUEST__INIT;
-
-    if (l->definitions->cluster_version < UNDELETE_CLUSTER_VERSION) {
-        return NULL;
-    }
-    m.long_answer = true;
-    m.timeout_ms = l->cli->timeout_ms;
-    return ask(l, &m.base, "list deleted topics");
-}
-
 struct item *live_deleted_topics(struct live *l)
 {
-    const Cairn__Native__DeletedTopicsResponse *answer = live_deletions(l);
+    Cairn__Native__DeletedTopicsRequest m = CAIRN__NATIVE__DELETED_TOPICS_REQUEST__INIT;
     struct item *deleted = NULL;
 
+    m.long_answer = true;
+    m.timeout_ms = l->cli->timeout_ms;
+    const Cairn__Native__DeletedTopicsResponse *answer = ask(l, &m.base, "list deleted topics");
     for (size_t i = answer != NULL ? answer->n_topics : 0; i > 0; i--) { /* the latest deletion of a name counts */
         if (item_find(deleted, answer->topics[i - 1]->name) == NULL) {
             item_add(&deleted, answer->topics[i - 1]->name, answer->topics[i - 1]);
@@ -207,7 +196,6 @@ struct item *live_deleted_topics(struct live *l)
     return deleted;
 }
 
-/* Nodes of release 0.3.0 list only names. */
 static void read_settings(struct live *l)
 {
     for (unsigned offset = 0;; offset += SETTINGS_PAGE) {

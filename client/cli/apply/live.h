@@ -55,18 +55,15 @@ const Cairn__Native__DescribeAccessResponse *live_describe_access(struct live *l
 
 /* The review in a node's @answer to any call. NULL: it has none. */
 const ChangeReview *live_review_of(const ProtobufCMessage *answer);
-/* Sends a trial of @changes to the configs of @topic (NULL: the cluster). NULL: it has failed, which does not count for
- * @status, or the node is older than 0.5.0. */
-const ChangeReview *live_review(const struct live *l, const char *topic, Topic changes);
+/* Sends a trial of @changes to the configs of @topic (NULL: the cluster). NULL: it has failed, and *@why says why. */
+const ChangeReview *live_review(struct cli *cli, const char *topic, Topic changes, const char **why);
 
 /* The registry's answer, also if it is an error; see registry_error(). @format is that of registry_ask(). */
 json_t *live_registry(struct live *l, const char *method, const json_t *body, const char *format, ...);
 /* What is set for a subject or context itself, or for the registry (""): "compatibility", "normalize" and "mode". Also
  * "lastVersion", which counts permanently deleted versions, and "hidden" if the caller may not read the settings. */
 const json_t *live_settings(struct live *l, const char *subject);
-/* All topics that can be undeleted; a name can occur several times. NULL: none, or the call has failed. */
-const Cairn__Native__DeletedTopicsResponse *live_deletions(struct live *l);
-/* The latest of them for each name, as DeletedTopic. */
+/* For each name, the latest topic that can be undeleted, as DeletedTopic. */
 struct item *live_deleted_topics(struct live *l);
 /* The text of a listed version. NULL: it cannot be read, and problem() has said why. */
 const char *live_schema_text(struct live *l, json_t *version);

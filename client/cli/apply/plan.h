@@ -85,7 +85,6 @@ struct plan {
     bool rival_was_first;    /* it owns the first of them */
     bool takes_back;         /* the plan takes those things over */
     bool only_checks;        /* --check, which needs no right to make the changes */
-    bool only_warns;         /* a loss needs no consent, so earlier compaction is reported too */
     bool is_denied;          /* it lacks such a right, so its trials end */
     bool defaults_change;    /* see loss_defaults_change() */
     bool not_enforced;       /* a node has said so of the rules that the plan changes */

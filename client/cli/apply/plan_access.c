@@ -6,7 +6,6 @@
 #include "proto/auth/scram.h"
 
 #define REQUEST_ITEMS_MAX 200 /* the largest items still fit in a command of the metadata group */
-#define ROLES_CLUSTER_VERSION 10
 #define DECLARE_OR_REMOVE "Declare it, or remove it with --authoritative"
 
 static void *copy_of(const void *message)
@@ -262,16 +261,6 @@ static void plan_role_item(struct plan *p, const struct item *declared)
 
 static void plan_roles(struct plan *p)
 {
-    const struct item *first = p->declared->roles;
-
-    item_for_each (acl, p->declared->acls) {
-        first = first == NULL && ((const Acl *)acl->value)->role[0] != '\0' ? acl : first;
-    }
-    if (first != NULL &&
-        p->live.definitions->cluster_version < ROLES_CLUSTER_VERSION) { /* a dry run would not detect this */
-        problem(first->at,
-                "the cluster has no roles yet: upgrade all nodes, then run \"cairn cluster upgrade --finalize\"");
-    }
     item_for_each (declared, p->declared->roles) {
         plan_role_item(p, declared);
     }

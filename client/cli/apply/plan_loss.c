@@ -12,7 +12,7 @@ struct planned_change {
 
 static bool default_changes(const struct plan *p, const struct loss_key *k)
 {
-    bool matters = k->rule != LOSS_NONE && (k->rule != LOSS_COMPACTS_SOONER || p->only_warns);
+    bool matters = k->rule != LOSS_NONE && k->rule != LOSS_COMPACTS_SOONER;
     const char *now = matters ? plan_config(p, k->cluster_key, false) : NULL;
 
     return now != NULL && !text_is(now, plan_config(p, k->cluster_key, true));
@@ -58,7 +58,7 @@ bool loss_defaults_change(const struct plan *p)
 
 const ConfigLoss *loss_of_topic(const struct plan *p, const Topic *before, const Topic *after)
 {
-    struct planned_change change = {{planned_value, .ignores_sooner = !p->only_warns}, p, before, after};
+    struct planned_change change = {{planned_value, .ignores_sooner = true}, p, before, after};
     ChangeReview *review = apply_keep_message(message_new(&cairn__native__change_review__descriptor));
 
     if (review == NULL || !review_topic(review, before->name, &change.base)) {

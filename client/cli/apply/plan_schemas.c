@@ -11,7 +11,6 @@
 
 #define OWNED_SUBJECT_MAX 300 /* bytes; the key of a config has no room for more */
 #define INVALID_SCHEMA 42201
-#define ALWAYS_CHECKS_CLUSTER_VERSION 10 /* its nodes have the stricter rules, and ignore checkCompatibility */
 #define OVERRIDE "READONLY_OVERRIDE"
 
 /* How far the plan of a declared subject has come. */
@@ -409,24 +408,6 @@ static void remember_version(struct schemas *all, struct subject *s, struct live
     }
 }
 
-/* What the registry needs to skip its own compatibility check of @v. */
-static void plan_unchecked(struct plan *p, const struct declared_version *v, const char *subject)
-{
-    struct cairn_cluster_status *status;
-    struct cairn_error error;
-
-    plan_step(p, PHASE_SCHEMAS, v->at, "add an incompatible version of a history")->trial =
-        plan_right(ACL_ALTER_CONFIGS, ACL_SUBJECT, subject);
-    if (cairn_admin_cluster_status(p->live.cli->client, p->live.cli->timeout_ms, &status, &error) != 0) {
-        p->live.status = cli_fail(&error);
-        return;
-    }
-    if (status->cluster_version_possible == ALWAYS_CHECKS_CLUSTER_VERSION) {
-        problem(v->at, "nodes of release 0.4.0 refuse this version: upgrade them, or give each version its \"id\"");
-    }
-    cairn_cluster_status_free(status);
-}
-
 static void plan_versions(struct schemas *all, struct subject *s, uint32_t until, bool only_imports);
 
 static void add_version(struct schemas *all, struct subject *s, const struct declared_version *v)
@@ -464,8 +445,9 @@ static void add_version(struct schemas *all, struct subject *s, const struct dec
     const char *target = unchecked ? "/subjects/%s/versions?checkCompatibility=false" : "/subjects/%s/versions";
     struct step *step = add_step(p, PHASE_SCHEMAS, v->at, "POST", body, name, target, name);
     step->trial = plan_right(ACL_WRITE, ACL_SUBJECT, name);
-    if (unchecked) {
-        plan_unchecked(p, v, name);
+    if (unchecked) { /* the registry needs this right to skip its own compatibility check */
+        plan_step(p, PHASE_SCHEMAS, v->at, "add an incompatible version of a history")->trial =
+            plan_right(ACL_ALTER_CONFIGS, ACL_SUBJECT, name);
     }
     if (v->id != 0) {
         plan_step(p, PHASE_SCHEMAS, v->at, "import a schema with its id")->trial =

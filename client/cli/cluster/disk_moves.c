@@ -37,11 +37,6 @@ static int ask(struct cli *cli, Request *request, Response **response)
         (void)fprintf(stderr, "cairn: node %u is down, and only it knows its disks: start it first\n", request->node);
     } else if (admin_ask_node(cli->client, node, request, cli_left_ms(cli), what, (void *)response, &error) == 0) {
         rv = EXIT_OK;
-    } else if (error.code == CAIRN_ERR_UNKNOWN_CALL) {
-        (void)fprintf(stderr,
-                      "cairn: node %u is too old to move replicas between disks: upgrade all nodes, then run "
-                      "\"cairn cluster upgrade --finalize\"\n",
-                      request->node);
     } else {
         rv = cli_fail(&error);
     }

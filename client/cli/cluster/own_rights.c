@@ -21,15 +21,7 @@ int own_right_check(struct cli *cli, const char *operation, const char *resource
 {
     int rv = own_right_ask(cli, operation, resource, name, &(bool){false}, error);
 
-    if (rv == CAIRN_ERR_INVALID || rv == CAIRN_ERR_FORBIDDEN || rv == CAIRN_ERR_UNKNOWN_CALL) {
-        /* Until 0.7.0, nodes answer only for names that a rule may have. */
-        const char *release = strstr(error->text, "a rule needs a name") != NULL ? "0.8.0" : "0.3.0";
-
-        rv = error->code = CAIRN_ERR_VERSION;
-        (void)snprintf(error->text, sizeof error->text,
-                       "cannot tell whether you may %s %s \"%s\": this dry run needs nodes of release %s", operation,
-                       resource, name, release);
-    } else if (rv == CAIRN_ERR_TOPIC_FORBIDDEN || rv == CAIRN_ERR_GROUP_FORBIDDEN) {
+    if (rv == CAIRN_ERR_TOPIC_FORBIDDEN || rv == CAIRN_ERR_GROUP_FORBIDDEN) {
         (void)snprintf(error->text, sizeof error->text, "you may not %s %s \"%s\"", operation, resource, name);
     }
     return rv;

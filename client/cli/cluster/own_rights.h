@@ -7,7 +7,7 @@
 /* Errors: the refusal that the operation would get. A lack of Describe only makes *@allowed false. */
 int own_right_ask(struct cli *cli, const char *operation, const char *resource, const char *name, bool *allowed,
                   struct cairn_error *error);
-/* For a dry run. Errors: the refusal that the operation would get; CAIRN_ERR_VERSION: the node is too old to tell. */
+/* For a dry run. Errors: the refusal that the operation would get. */
 int own_right_check(struct cli *cli, const char *operation, const char *resource, const char *name,
                     struct cairn_error *error);
 /* False if ACLs may hide topics from the user. */

@@ -6,7 +6,7 @@
 
 /* The warning for a command that has set this throttle, as a JSON string. */
 json_t *throttle_stays(uint64_t bytes_per_s);
-/* An array with a warning for each throttle that limits a copy now. @s has findings. Older nodes report none. */
+/* An array with a warning for each throttle that limits a copy now. @s has findings. */
 json_t *throttle_warnings(const struct cairn_survey *s);
 /* Asks the cluster, and passes these warnings to cli_warn(). @progress is cleared first, and may be NULL. Returns
  * whether there were any. */

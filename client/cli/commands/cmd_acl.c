@@ -255,7 +255,7 @@ static int revoke_rules(struct cli *cli, const struct cairn_access *rules, const
     bool of_role = a->role != NULL;
     const char *name = of_role ? a->role : a->user;
     struct revocation done;
-    int rv = revocation_run(cli, (struct access_side){rules, of_role ? role : NULL}, name, a->require_all, &done);
+    int rv = revocation_run(cli, (struct access_side){rules, of_role ? role : NULL}, name, &done);
 
     if (rv != EXIT_OK) {
         return rv;

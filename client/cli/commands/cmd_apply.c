@@ -4,8 +4,6 @@
 #include "client/cli/commands/commands.h"
 #include "client/cli/output/json.h"
 
-#define OWNERS_CLUSTER_VERSION 9
-
 static int run_export(struct cli *cli, const struct command *command, int argc, char **argv)
 {
     struct export e = {.live.cli = cli};
@@ -177,15 +175,10 @@ static int decide(struct plan *p, const struct apply_args *a, bool *applied)
 /* Lets the nodes judge the changes. */
 static int validate(struct plan *p)
 {
-    bool is_too_old = p->live.definitions->cluster_version < OWNERS_CLUSTER_VERSION;
-    int rv = is_too_old ? EXIT_OK : plan_run(p, true);
+    int rv = plan_run(p, true);
 
-    if (is_too_old && !p->only_checks) {
-        problem(NULL, "cairn apply needs cluster version %d: run \"cairn cluster upgrade --finalize\"",
-                OWNERS_CLUSTER_VERSION);
-    } else if (is_too_old || p->is_denied) {
-        warning(NULL, "the nodes have not validated all changes, because %s",
-                is_too_old ? "the cluster's upgrade is not finalized" : "you may not make them");
+    if (p->is_denied) {
+        warning(NULL, "the nodes have not validated all changes, because you may not make them");
     }
     return rv;
 }

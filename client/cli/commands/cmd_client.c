@@ -19,7 +19,7 @@ static const struct arg list_table[] = {
     {0},
 };
 
-/* SOFTWARE/VERSION/ID, or a plain ID. @client_id has only the start of each part, and older nodes send nothing else. */
+/* SOFTWARE/VERSION/ID, or a plain ID. @client_id has only the start of each part. */
 static const char *whole_id(const Cairn__Native__ConnectedClient *c, char out[ID_SIZE])
 {
     if (c->software[0] != '\0') {

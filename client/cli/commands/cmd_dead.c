@@ -192,11 +192,6 @@ static int go_through(struct cli *cli, struct search *s)
             }
             return rv;
         }
-        if (s->args.schema && !m->schema && (s->request.key.len > 0 || s->request.action == LIST || s->args.dry_run)) {
-            fprintf(stderr, "cairn: --schema needs release 0.3.0 on the node that answers. Until it is upgraded, "
-                            "use cairn consume --schema on the dead-letter topic\n");
-            rv = EXIT_FAILED;
-        }
         if (m->undecoded > 0 && s->undecoded == 0) {
             snprintf(s->first_undecoded, sizeof s->first_undecoded, "%s", m->first_undecoded);
         }
@@ -416,9 +411,6 @@ static int run(struct cli *cli, const struct command *command, int argc, char **
     s.request.group = (char *)(uintptr_t)group;
     s.request.max_value_bytes = command == &command_dead_describe ? VALUE_MAX_BYTES : 0;
     rv = parse_filter(command, &s);
-    if (rv == EXIT_OK && s.args.avro_bytes != NULL) {
-        rv = coded_nodes_take_avro_bytes(cli);
-    }
     if (rv == EXIT_OK && action == DISCARD && !s.args.dry_run) {
         rv = cli_confirm(cli, s.args.yes, "Discarded letters cannot be redriven. Discard all that match?");
     }

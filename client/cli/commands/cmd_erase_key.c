@@ -225,7 +225,7 @@ static void warn_of_keys(struct erasure *e)
     for (int i = 0; i < e->n_keys; i++) {
         e->is_marked[i] = !utf8_is_valid((const uint8_t *)e->keys[i], strlen(e->keys[i]));
     }
-    warn_of_marked(e, "not UTF-8, so it matches only these very bytes. Save the keys as UTF-8");
+    warn_of_marked(e, "not UTF-8, so it matches only these very bytes");
     for (int i = 0; i < e->n_keys; i++) {
         e->is_marked[i] = is_text && has_invisible_character(e->keys[i]);
     }

@@ -240,7 +240,7 @@ static char *join_tasks(char *const *tasks, size_t n)
     return text;
 }
 
-/* Only the members of a streams group have tasks, and older nodes do not send them. */
+/* Only the members of a streams group have tasks. */
 static void tasks_print(struct cli *cli, const Cairn__Native__DescribeGroupsResponse *described)
 {
     static const char *const titles[] = {"PROCESS", "MEMBER", "ACTIVE TASKS", "STANDBY TASKS"};
@@ -316,8 +316,7 @@ static int run_describe(struct cli *cli, const struct command *command, int argc
             queues_print(cli, queues, group_type_of(d));
         }
     } else {
-        if (admin_describe_queues(cli->client, name, cli_left_ms(cli) / 2 + 1, &queues, &error) != 0 &&
-            error.code != CAIRN_ERR_VERSION && error.code != CAIRN_ERR_UNKNOWN_CALL) {
+        if (admin_describe_queues(cli->client, name, cli_left_ms(cli) / 2 + 1, &queues, &error) != 0) {
             fprintf(stderr, "cairn: %s\n", escaped(error.text));
         }
         if (cli->json) {

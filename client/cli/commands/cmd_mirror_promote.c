@@ -8,7 +8,6 @@
 #include "client/cli/output/json.h"
 #include "proto/native/merge.h"
 
-#define FORCE_ENDS_REVERSAL_VERSION 10
 #define POLL_US 500000
 #define TELL_EVERY_MS 5000
 
@@ -418,55 +417,6 @@ static int cancel(struct promotion *p)
     return EXIT_OK;
 }
 
-/* Finishes the reversal of @topic without replacing a partition. The topic's own id stands for the source's, so that
- * nothing is copied into it, and a later reversal treats it as diverged. */
-static int keep_as_it_is(struct promotion *p, const MirrorTopic *topic)
-{
-    MirrorChange request = CAIRN__NATIVE__CHANGE_MIRROR_REQUEST__INIT;
-    Cairn__Native__ReverseTopic reverse = CAIRN__NATIVE__REVERSE_TOPIC__INIT;
-    struct cairn_topic_info *info;
-    struct cairn_error error;
-
-    if (!reversal_is_fenced(topic)) { /* with a new id, an open transaction could never end */
-        return mirrors_fail("%s lacks a leader, or has an open transaction: see \"cairn txn list\"", topic->name);
-    }
-    if (cairn_admin_describe_topic(p->cli->client, topic->name, p->cli->timeout_ms, &info, &error) != 0) {
-        return cli_fail(&error);
-    }
-    fprintf(stderr, "warning: %s keeps its records, but gets a new id: set its groups' offsets again\n", topic->name);
-    reverse.topic_id = reverse.source_topic_id = (ProtobufCBinaryData){sizeof info->id, info->id};
-    reverse.finish = true;
-    request.name = (char *)(uintptr_t)p->name;
-    request.action = mirror_action_name(MIRROR_REVERSE);
-    request.reverse = &reverse;
-    int rv = mirrors_change(p->cli, &request, NULL);
-    cairn_topic_info_free(info);
-    return rv;
-}
-
-/* An older cluster refuses both the promotion and the deletion of a mirror whose topics are only partly reversed. */
-static int end_partial_reversal(struct promotion *p)
-{
-    const MirrorStatus *m = p->before->mirrors[0];
-    struct cairn_cluster_status *status;
-    struct cairn_error error;
-    int rv = EXIT_OK;
-
-    if (!p->args->force || p->args->topics.count > 0 || count_topics(p, p->before, PROMOTION_REVERSING) == 0 ||
-        count_topics(p, p->before, PROMOTION_NONE) + count_topics(p, p->before, PROMOTION_WAITING) == 0) {
-        return EXIT_OK;
-    }
-    if (cairn_admin_cluster_status(p->cli->client, p->cli->timeout_ms, &status, &error) != 0) {
-        return cli_fail(&error);
-    }
-    for (size_t i = 0; status->cluster_version < FORCE_ENDS_REVERSAL_VERSION && i < m->n_topics && rv == EXIT_OK; i++) {
-        rv = mirror_promotion_of(m->topics[i]->promotion) == PROMOTION_REVERSING ? keep_as_it_is(p, m->topics[i])
-                                                                                 : EXIT_OK;
-    }
-    cairn_cluster_status_free(status);
-    return rv;
-}
-
 static void warn_of_clients(const struct cli *cli, const MirrorReadiness *report)
 {
     for (size_t i = 0; report != NULL && i < report->n_notes; i++) {
@@ -494,7 +444,6 @@ static int promote(struct promotion *p)
     if (rv == EXIT_OK && !p->args->force) {
         warn_of_clients(p->cli, p->before->mirrors[0]->readiness);
     }
-    rv = rv == EXIT_OK ? end_partial_reversal(p) : rv;
     if (rv == EXIT_OK) {
         rv = start(p, p->args->force ? MIRROR_FORCE_PROMOTION : MIRROR_PROMOTE);
     }

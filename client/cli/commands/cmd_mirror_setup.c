@@ -157,23 +157,6 @@ static void print_result(const struct setup *s, bool creates)
     }
 }
 
-/* Nodes of release 0.2.0 ignore the fields that they do not know. */
-static int send_change(struct setup *s)
-{
-    Cairn__Native__ChangeMirrorResponse *response = NULL;
-    int rv = mirrors_change(s->cli, s->request, &response);
-
-    if (rv == EXIT_OK && !response->syncs && changes_sync(s->request)) {
-        rv = mirrors_fail("the mirror was stored without the options for groups, configs, ACLs and quotas: they "
-                          "need cluster version 9");
-    } else if (rv == EXIT_OK && !response->syncs && s->schemas != NULL) {
-        fprintf(stderr, "cairn: warning: later schemas are not copied; for that, repeat --registry when the cluster "
-                        "has version 9\n");
-    }
-    message_free(response);
-    return rv;
-}
-
 static int change(struct setup *s, bool creates)
 {
     MirrorChange *r = s->request;
@@ -190,7 +173,7 @@ static int change(struct setup *s, bool creates)
         rv = import_schemas(s);
     }
     if (rv == EXIT_OK) {
-        rv = send_change(s);
+        rv = mirrors_change(s->cli, r, NULL);
     }
     if (rv == EXIT_OK) {
         await_topics(s);

@@ -818,8 +818,8 @@ const struct command command_produce = {
         "Of a JSON record, the offset is ignored, and without --replay also topic and partition; a timestamp_ms that "
         "is missing or 0 means now. --replay keeps a timestamp of 0, and skips the same records as \"cairn mirror "
         "replay\". It holds back only those that are too large or whose key was erased, and warns of other doubtful "
-        "ones. Text must be UTF-8, and may have a byte order mark and CRLF line endings. Binary values need --input raw. "
-        "Blank lines and comments (# or //) are skipped where they cannot be records: in JSON, or without the key "
+        "ones. Text must be UTF-8, and may have a byte order mark and CRLF line endings. Binary values need --input "
+        "raw. Blank lines and comments (# or //) are skipped where they cannot be records: in JSON, or without the key "
         "delimiter.",
     .args = produce_table,
     .run = run_produce,

@@ -199,7 +199,7 @@ static void name_deleted_topics(struct cli *cli)
     request.long_answer = true;
     request.timeout_ms = cli_left_ms(cli);
     if (admin_deleted_topics(cli->client, &request, &response, &ignored) != 0) {
-        return; /* an older cluster keeps none, and the finding deleted_topic_leaderless names them too */
+        return; /* the finding deleted_topic_leaderless names them too */
     }
     for (size_t i = 0; i < response->n_topics; i++) {
         const char *name = response->topics[i]->name;

@@ -272,7 +272,7 @@ static int starts_collect(struct reset *r)
     return rv;
 }
 
-/* Other errors are left to the reset itself, because an old node cannot answer this question. */
+/* Other errors are left to the reset itself. */
 static bool may_not_read(struct reset *r, const char *topic)
 {
     int rv = own_right_ask(r->cli, "read", "topic", topic, &(bool){false}, &r->error);

@@ -280,10 +280,6 @@ static int run_start(struct cli *cli, const struct command *command, int argc, c
     if (rv == EXIT_OK) {
         rv = cli_open(cli);
     }
-    if (rv == EXIT_OK && (args.open_early || args.skip_damaged || args.excluded.count > 0)) {
-        cli_answered(cli);
-        rv = restore_require_options(cli, "each of --open-early, --skip-damaged and --exclude");
-    }
     if (rv == EXIT_OK) {
         cli_answered(cli);
         rv = restore_call(cli, &request, &plan);
@@ -393,10 +389,7 @@ static int run_resume(struct cli *cli, const struct command *command, int argc, 
     request.open_early = args.open_early;
     request.lists_lost = args.allow_partial;
     request.without_origin = args.without_origin;
-    rv = restore_require_options(cli, command->name);
-    if (rv == EXIT_OK) {
-        rv = restore_call(cli, &request, &status);
-    }
+    rv = restore_call(cli, &request, &status);
     if (rv == EXIT_OK) {
         message_free(status);
         rv = ask_status(cli, &status);

@@ -172,10 +172,7 @@ static int run_accept(struct cli *cli, const struct command *command, int argc, 
     if (rv >= 0) {
         return rv;
     }
-    rv = restore_require_options(cli, command->name);
-    if (rv == EXIT_OK) {
-        rv = ask_losses(cli, &status);
-    }
+    rv = ask_losses(cli, &status);
     if (rv != EXIT_OK) {
         return rv;
     }

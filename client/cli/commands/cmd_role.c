@@ -27,7 +27,7 @@ static int remove_from_role(struct cli *cli, const struct cairn_role *role, bool
 {
     size_t wanted = role->member_count + role->admin;
     struct revocation done;
-    int rv = revocation_run(cli, (struct access_side){.role = role}, role->name, require_all, &done);
+    int rv = revocation_run(cli, (struct access_side){.role = role}, role->name, &done);
 
     if (rv != EXIT_OK) {
         return rv;

@@ -109,11 +109,6 @@ static int collect(struct cli *cli, const char *name, struct listing *l)
             return cli_fail(&error);
         }
         const Cairn__Native__ScheduleTopic *s = m->schedules[0];
-        if (s->page == NULL) {
-            (void)fprintf(stderr, "cairn: a node cannot list pending records, because it is older than 0.4.0\n");
-            message_free(m);
-            return EXIT_FAILED;
-        }
         merge_page(l, s);
         partitions = s->n_partitions + s->n_unanswered;
         message_free(m);

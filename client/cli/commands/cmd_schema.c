@@ -36,7 +36,7 @@ struct new_args {
 
 /* The value of --type, or else the format that was detected. Removes the comments from a schema in JSON.
  * NULL: the file holds no schema, which was printed. Without a terminal that is only a warning, and the node decides,
- * because scripts for release 0.2.0 register texts such as {}. */
+ * because a text such as {} is a valid JSON Schema. */
 static const char *format_of(const struct cli *cli, const struct new_args *a, char *text)
 {
     enum schema_format format = schema_detect(a->file, text);
@@ -95,7 +95,7 @@ static json_t *read_schema(const struct cli *cli, const struct new_args *a, int 
     body = json_pack("{s:s, s:s, s:o}", "schema", text, "schemaType", format, "references", references);
     free(text);
     if (body == NULL) {
-        fprintf(stderr, "cairn: the schema is not UTF-8\n");
+        fprintf(stderr, "cairn: --type is not UTF-8\n");
     }
     return body;
 }

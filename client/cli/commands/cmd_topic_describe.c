@@ -89,7 +89,6 @@ static bool is_main_config(const char *key)
     return false;
 }
 
-/* Nodes before 0.2.0 report only the topic's own configs. */
 static void describe_configs(const Cairn__Native__TopicInfo *topic, bool all)
 {
     bool is_schedule = false;

@@ -71,9 +71,7 @@ static int run_change(struct cli *cli, const struct command *command, int argc, 
     }
     if (!purge && answer->replaced) {
         undelete_warn_of_retries(cli, name);
-    }
-    if (!purge && (answer->replaced || !answer->name_tracked)) {
-        undelete_warn(cli, name, answer->name_tracked);
+        undelete_warn(cli, name);
     }
     if (!purge && (answer->replaced || strcmp(name, request.name) != 0)) {
         undelete_warn_of_schedules(cli, name, answer->replaced);

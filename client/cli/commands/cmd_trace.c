@@ -88,14 +88,6 @@ static void read_header(struct trace *t)
 static bool keep(void *data, int32_t partition, struct cairn_record *record)
 {
     const struct trace *t = data;
-    const struct record headers = {
-        .header_count = (int32_t)record->header_count, .headers = record->headers, .headers_end = record->headers_end};
-
-    /* An older node ignores the prefix. */
-    if (t->request.header_is_prefix &&
-        !record_has_header(headers, t->request.header.data, t->request.header.len, true)) {
-        return true;
-    }
     const ProtobufCBinaryData key = {record->key_size, (uint8_t *)(uintptr_t)record->key};
     TracedRecord *r = trace_add_record(t->found, t->request.topic, (uint32_t)partition, record->offset, key);
     need(r != NULL);
@@ -230,8 +222,7 @@ static void trace_topic(struct trace *t)
         cli_answered(t->cli);
         int rv = admin_ask(t->cli->client, &m, cli_left_ms(t->cli), "trace", (void *)&response, &error);
         if (rv != 0) {
-            note(t, "not_searched", "the groups and timers of",
-                 rv == CAIRN_ERR_UNKNOWN_CALL ? "the node runs a release before 0.6.0" : error.text);
+            note(t, "not_searched", "the groups and timers of", error.text);
             (void)message_page(t->found, "records", at, 0);
             need(message_move(t->all, t->found, "records"));
             break;

@@ -287,7 +287,7 @@ static int run_delete(struct cli *cli, const struct command *command, int argc, 
     bool is_listed = remove.acl_count > 0 || has_role || has_user(all, user.name);
     bool may_have_rights = is_listed || all->acl_count > 0 || cairn_access_admin_role(all, 0) != NULL;
     if (may_have_rights) {
-        rv = revocation_run(cli, (struct access_side){.access = &remove}, user.name, a.require_all, &done);
+        rv = revocation_run(cli, (struct access_side){.access = &remove}, user.name, &done);
     } else {
         rv = EXIT_OK;
     }

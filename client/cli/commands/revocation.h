@@ -11,13 +11,12 @@
 
 struct revocation {
     size_t removed;            /* items */
-    json_t *unconfirmed_nodes; /* an array, or null if the node is too old to tell; the caller owns it */
+    json_t *unconfirmed_nodes; /* an array, which the caller owns */
     bool is_confirmed;         /* by all nodes */
 };
 
 /* Removes @items, which are of the user or role @name. Returns EXIT_OK if the change is committed, and warns of each
- * node that has not confirmed it. With @require_all it also says so if that is not known. */
-int revocation_run(struct cli *cli, struct access_side items, const char *name, bool require_all,
-                   struct revocation *out);
+ * node that has not confirmed it. */
+int revocation_run(struct cli *cli, struct access_side items, const char *name, struct revocation *out);
 
 #endif

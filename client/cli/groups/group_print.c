@@ -182,7 +182,7 @@ void lag_status_print(struct cli *cli, const struct cairn_group_lag *lag)
     const Cairn__Native__LagStatus *status = group->status;
     char text[HUMAN_SIZE];
 
-    if (status == NULL) { /* an older node */
+    if (status == NULL) {
         return;
     }
     printf("Status: %s", lag_status_text(status->status, text));

@@ -18,7 +18,7 @@ static bool may_have_retries(struct cli *cli, const char *group)
     cli_answered(cli);
     if (admin_describe_queues(cli->client, group, cli_left_ms(cli), &m, &error) != 0) {
         cli_answered(cli);
-        return error.code != CAIRN_ERR_VERSION && error.code != CAIRN_ERR_UNKNOWN_CALL;
+        return true;
     }
     bool found = m->retries || m->dead_topic[0] != '\0';
     for (size_t i = 0; i < m->n_queues; i++) {
@@ -106,17 +106,14 @@ json_t *group_preview_reset(struct cli *cli, const char *group, const struct cai
     for (size_t i = 0; response != NULL && i < response->n_warnings; i++) {
         cli_warn_on_stderr(response->warnings[i]);
     }
-    bool is_old = response == NULL && error.code == CAIRN_ERR_UNKNOWN_CALL;
-    bool is_late = response == NULL && (error.code == CAIRN_ERR_TIMEOUT || error.code == CAIRN_ERR_BUSY);
-    if (is_late || (is_old && may_have_retries(cli, group))) {
-        (void)fprintf(stderr,
-                      "cairn: warning: retries and dead letters may deliver records once more. They were not "
-                      "counted, because the group's coordinator %s\n",
-                      is_old ? "runs a release before 0.6.0" : "or the leader of a partition with them did not answer");
+    if (response == NULL && (error.code == CAIRN_ERR_TIMEOUT || error.code == CAIRN_ERR_BUSY)) {
+        (void)fputs("cairn: warning: retries and dead letters may deliver records once more. They were not counted, "
+                    "because the group's coordinator or the leader of a partition with them did not answer\n",
+                    stderr);
     }
     if (rewind != NULL && (response == NULL || !response->retry_offsets_complete)) {
         cli_warnf("records that came as retries may not be replayed, because %s.retry could not be searched. Its "
-                  "nodes must answer in time and run 0.7.0 or later. To rewind it yourself, name it with --topic",
+                  "nodes must answer in time. To rewind it yourself, name it with --topic",
                   group);
     }
     if (response != NULL) {

@@ -9,7 +9,6 @@
 #include "client/cli/groups/retry_topics.h"
 #include "client/src/admin/admin_reset.h"
 
-#define SHARE_START_CLUSTER_VERSION 14
 #define COUNTING_MS 3000U /* the command does not wait longer for a warning */
 #define COUNTED_TOPICS_MAX 100
 #define NAMED_TOPICS_MAX 5
@@ -50,20 +49,10 @@ static int refuse_source(const struct share_start *start, const char *why)
 
 static int check_source(struct cli *cli, const struct share_start *start)
 {
-    struct cairn_cluster_status *status;
     struct cairn_group_description *d;
     struct cairn_error error;
     int rv = EXIT_OK;
 
-    if (cairn_admin_cluster_status(cli->client, cli->timeout_ms, &status, &error) != 0) {
-        return cli_fail(&error);
-    }
-    bool is_supported = status->cluster_version_possible >= SHARE_START_CLUSTER_VERSION;
-    cairn_cluster_status_free(status);
-    if (!is_supported) {
-        (void)fputs("cairn: --from-group needs release 0.8.0 on all nodes\n", stderr);
-        return EXIT_FAILED;
-    }
     if (cairn_admin_describe_group(cli->client, start->from_group, cli->timeout_ms, &d, &error) != 0) {
         return cli_fail(&error);
     }

@@ -242,7 +242,7 @@ static void begin_at_source(struct partition_export *x, const MirrorPartition *c
         x->range.begin = MIN(x->range.begin, copy->aborted[i]->first_offset);
     }
     x->aborted_unknown = (int64_t)copy->n_aborted < copy->promoted_at - copy->end; /* each has one marker */
-    if (x->aborted_unknown) {                                                      /* before MIRROR_ABORTED_VERSION */
+    if (x->aborted_unknown) { /* a promotion before cluster version 10 has stored no list */
         fprintf(stderr,
                 "cairn: %s/%d: the transactions that the promotion aborted are no longer known, so the records of all "
                 "transactions are exported\n",

@@ -311,7 +311,8 @@ static int add_der(struct keystore *k, const uint8_t *data, size_t size, const c
         ERR_clear_error();
         return add_certificate(k, d2i_X509(NULL, &data, (long)size))
                    ? 0
-                   : fail(errmsg, ERR_MALFORMED, "it is not PEM in UTF-8, PKCS12 or JKS; if Java can read it, " CONVERT);
+                   : fail(errmsg, ERR_MALFORMED,
+                          "it is not PEM in UTF-8, PKCS12 or JKS; if Java can read it, " CONVERT);
     }
     rv = add_pkcs12(k, store, password, errmsg);
     PKCS12_free(store);

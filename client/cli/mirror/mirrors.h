@@ -30,7 +30,7 @@ int mirrors_fail(const char *format, ...) __attribute__((format(printf, 1, 2)));
 int mirrors_describe(struct cli *cli, const char *name, Cairn__Native__DescribeMirrorsResponse **all);
 /* With its erased keys and the configs for a reversal. Returns the call's error. *@out is for message_free(). */
 int mirrors_describe_topic(struct cli *cli, const char *topic, TopicDescription **out, struct cairn_error *error);
-/* The effective value of a config that a reversal needs. "": an older node hides it from the user. */
+/* The effective value of a config that a reversal needs. */
 const char *mirrors_topic_config(const TopicDescription *topic, const char *key);
 
 /* A request without settings. Free it with message_free(). NULL after an error. */
@@ -75,7 +75,7 @@ json_t *mirrors_warn_of_repeats(struct cli *promoted, const MirrorStatus *m, con
 int mirrors_repeat_removals(struct cli *old_primary, const MirrorStatus *reversed, struct cli *promoted,
                             const char *promoted_mirror);
 
-/* ---- readiness.c. A report is NULL if all topics are promoted, or the cluster is too old to have one ---- */
+/* ---- readiness.c. A report is NULL if all topics are promoted ---- */
 
 typedef Cairn__Native__MirrorReadiness MirrorReadiness;
 

@@ -85,14 +85,7 @@ static int list_topic(struct reversal *r, const MirrorTopic *copy)
     }
     memcpy(t->id, here->topic->topic_id.data, MIN(here->topic->topic_id.len, sizeof t->id));
     uint32_t partitions = (uint32_t)here->topic->n_partitions;
-    const char *protection = mirrors_topic_config(here, "deletion.protection");
-    t->is_protected = strcmp(protection, "true") == 0;
-    if (protection[0] == '\0') {
-        (void)fprintf(stderr,
-                      "warning: the deletion.protection and retention of %s are not checked, because before release "
-                      "0.6.0 that needs the right to describe-configs\n",
-                      copy->name);
-    }
+    t->is_protected = strcmp(mirrors_topic_config(here, "deletion.protection"), "true") == 0;
     message_free(here);
     if (partitions > copy->n_partitions) {
         return mirrors_fail(

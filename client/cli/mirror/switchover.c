@@ -7,15 +7,13 @@
 #include "client/cli/output/json.h"
 #include "proto/native/merge.h"
 
-#define SWITCHOVER_CLUSTER_VERSION 10
-#define STRICT_CLUSTER_VERSION 11 /* an older standby compares no users */
 #define RETRY_MAX_NS 60000000000ull
 #define NAMED_MAX 20
 #define LAG_MAX_MS 30000 /* writes would stop until the standby has caught up */
 
 /* A node that has just started reports an old status. Listing the topics makes it catch up first. Their names
  * become the keys of @names, which may be NULL. */
-static int identify(struct cli *cli, char id[37], uint32_t version_needed, json_t *names)
+static int identify(struct cli *cli, char id[37], json_t *names)
 {
     struct cairn_cluster_status *status;
     struct cairn_topic_list *topics;
@@ -33,21 +31,8 @@ static int identify(struct cli *cli, char id[37], uint32_t version_needed, json_
     if (cairn_admin_cluster_status(cli->client, cli->timeout_ms, &status, &error) != 0) {
         return cli_fail(&error);
     }
-    uint32_t version = status->cluster_version;
     id_text(status->cluster_id, id);
     cairn_cluster_status_free(status);
-    if (version >= SWITCHOVER_CLUSTER_VERSION && version < version_needed) {
-        return mirrors_fail("--strict needs cluster version %u, and %s has %u: upgrade its nodes, and run \"cairn "
-                            "cluster upgrade --finalize\"",
-                            version_needed, escaped(cli->bootstrap), version);
-    }
-    if (version < version_needed) {
-        return mirrors_fail(
-            "a switchover needs cluster version %d, and %s has %u: upgrade its nodes, and run \"cairn "
-            "cluster upgrade --finalize\". Or stop the clients, and use \"cairn mirror promote\" and \"cairn "
-            "mirror reverse\"",
-            SWITCHOVER_CLUSTER_VERSION, escaped(cli->bootstrap), version);
-    }
     return EXIT_OK;
 }
 
@@ -344,12 +329,11 @@ static int observe_schedules(struct switchover *s, bool there)
 static int observe(struct switchover *s)
 {
     struct reversal *r = &s->r;
-    uint32_t version = r->args.strict ? STRICT_CLUSTER_VERSION : SWITCHOVER_CLUSTER_VERSION;
-    int rv = identify(r->cli, s->id, r->args.cancel ? 0 : version, s->topics);
+    int rv = identify(r->cli, s->id, s->topics);
     size_t n_topics = 0;
 
     if (rv == EXIT_OK && r->source.client != NULL) {
-        rv = switchover_tolerate_loss(r, identify(&r->source, s->standby_id, r->args.cancel ? 0 : version, NULL));
+        rv = switchover_tolerate_loss(r, identify(&r->source, s->standby_id, NULL));
     }
     rv = rv == EXIT_OK ? reversal_describe(r) : rv;
     rv = rv == EXIT_OK ? find_mirrors(s) : rv;

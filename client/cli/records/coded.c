@@ -15,8 +15,6 @@
 #define SUBJECT_SIZE 264
 #define KEY_LOOKUPS_MAX 10000 /* binary keys can each look like another schema id */
 #define RULES_MAX_AGE_NS 1000000000U
-#define RAW_AVRO_CLUSTER_VERSION 9
-#define AVRO_BYTES_CLUSTER_VERSION 11
 #define PREFIX_SIZE 5 /* the magic byte and the id */
 
 struct known {
@@ -40,7 +38,6 @@ struct coded {
     uint32_t versions[2];
     json_t *allowed[2]; /* by part and topic: the clock_ns() at which its last successful check began */
     json_t *rule_warnings; /* see struct topic_rules_query */
-    bool warned_of_rules;
     bool warned; /* that a schema cannot be checked completely */
     char mirrored[SUBJECT_SIZE]; /* the last topic that got SEARCH_MIRROR_WARNING */
     char first_guessed[ERRMSG_SIZE]; /* the position of a record that can be read in two ways; "": none */
@@ -59,33 +56,6 @@ struct sources {
 int coded_parse_avro_bytes(const struct command *command, const char *value, enum avro_bytes *out)
 {
     return avro_bytes_named(value, out) ? EXIT_OK : cli_usage(command, "--avro-bytes is " AVRO_BYTES_CHOICES);
-}
-
-static int require_nodes(struct cli *cli, uint32_t cluster_version, const char *refusal)
-{
-    struct cairn_cluster_status *status;
-    struct cairn_error error;
-
-    if (cairn_admin_cluster_status(cli->client, cli_left_ms(cli), &status, &error) != 0) {
-        return cli_fail(&error);
-    }
-    bool supported = status->cluster_version_possible >= cluster_version;
-    cairn_cluster_status_free(status);
-    if (!supported) {
-        fprintf(stderr, "cairn: %s\n", refusal);
-    }
-    return supported ? EXIT_OK : EXIT_FAILED;
-}
-
-int coded_nodes_take_raw_avro(struct cli *cli)
-{
-    return require_nodes(cli, RAW_AVRO_CLUSTER_VERSION, "a search with --raw-avro needs release 0.3.0 on all nodes");
-}
-
-int coded_nodes_take_avro_bytes(struct cli *cli)
-{
-    return require_nodes(cli, AVRO_BYTES_CLUSTER_VERSION,
-                         "--avro-bytes needs release 0.5.0 on all nodes, except for cairn consume without a search");
 }
 
 struct coded *coded_new(struct cli *cli, bool raw_avro, enum avro_bytes avro_bytes)
@@ -376,19 +346,11 @@ bool coded_allows(struct coded *c, enum coded_part part, const char *topic)
     }
     const struct topic_rules_query query = {.subject = c->subjects[part],
                                             .version = c->versions[part],
-                                            .record_name = schema_record_name(c->used[part]->schema),
                                             .topic = topic,
                                             .is_key = part == CODED_KEY,
                                             .warned = c->rule_warnings};
-    enum topic_rules rules = topic_rules_check(c->cli, &query);
-    if (rules == TOPIC_RULES_REFUSE) {
+    if (!topic_rules_allow(c->cli, &query)) {
         return false;
-    }
-    if (rules == TOPIC_RULES_HIDDEN && !c->warned_of_rules) {
-        (void)fputs("cairn: warning: not all of the topic's rules were checked: that needs nodes of release 0.4.0, or "
-                    "permission to read its subjects and configs\n",
-                    stderr);
-        c->warned_of_rules = true;
     }
     c->allowed[part] = c->allowed[part] != NULL ? c->allowed[part] : json_object();
     (void)json_object_set_new(c->allowed[part], topic, json_integer((json_int_t)now_ns));

@@ -20,9 +20,6 @@ struct schema_payload;
      "like --schema, and read ambiguous values of the Avro schema \"bytes\" with or without a length prefix"}
 /* Parse its @value, which may be NULL. Returns an exit code; an error was printed. */
 int coded_parse_avro_bytes(const struct command *command, const char *value, enum avro_bytes *out);
-/* An older node would ignore an option, and show the values in another form. These return an exit code likewise. */
-int coded_nodes_take_raw_avro(struct cli *cli);
-int coded_nodes_take_avro_bytes(struct cli *cli);
 
 /* @raw_avro: see SCHEMA_VIEW_RAW. NULL: out of memory. */
 struct coded *coded_new(struct cli *cli, bool raw_avro, enum avro_bytes avro_bytes);

@@ -125,7 +125,6 @@ static bool print_found(struct search *s, const Cairn__Native__SearchResponse *a
             continue;
         }
         s->count--;
-        s->found = true;
         if (s->coded != NULL) {
             coded_read(s->coded, s->request.topic, (int32_t)answer->records[i]->partition, &record,
                        (bool[]){answer->records[i]->key_decoded, answer->records[i]->value_decoded});
@@ -161,40 +160,13 @@ static void tell_guess(struct search *s, const Cairn__Native__SearchProgress *p)
 
 static void tell_warnings(struct search *s, const Cairn__Native__SearchProgress *p)
 {
-    bool old_nodes_told = false;
-
     for (size_t i = 0; i < p->n_warnings; i++) {
         if (strcmp(p->warnings[i], AVRO_BYTES_WARNING) == 0) {
             continue; /* see tell_guess() */
         }
         warn(s, p->warnings[i]);
-        old_nodes_told |= strcmp(p->warnings[i], SEARCH_OLD_NODES_WARNING) == 0;
         s->warned = true;
     }
-    if (s->has_old_nodes && !old_nodes_told && search_needs_decoding(&s->request)) {
-        warn(s, SEARCH_OLD_NODES_WARNING);
-        s->warned = true;
-    }
-    if (s->has_old_nodes && s->coded != NULL && p->undecoded == 0) {
-        coded_report(s->coded, true);
-    }
-}
-
-/* An older node takes any filter for one condition, and refuses none after the search. */
-static int check_old_nodes(struct search *s, const Cairn__Native__SearchResponse *answer)
-{
-    const char *error = field_filter_late_error(s->filter, 0);
-
-    s->has_old_nodes |= !answer->progress->counted;
-    if (s->has_old_nodes && field_filter_is_extended(s->filter)) {
-        fprintf(stderr, "cairn: this field filter needs release 0.3.0 on all nodes. " FIELD_FILTER_UNTIL_UPGRADED "\n");
-        return EXIT_FAILED;
-    }
-    if (s->has_old_nodes && error != NULL && answer->progress->done && !s->found && answer->n_records == 0) {
-        fprintf(stderr, "cairn: %s\n", escaped(error));
-        return EXIT_USAGE;
-    }
-    return EXIT_OK;
 }
 
 /* Partitions get the time of --timeout to find a leader. With --follow the search waits on. A search that has found
@@ -248,8 +220,7 @@ static int take_steps(struct search *s)
             break;
         }
         tell_guess(s, answer->progress);
-        rv = check_old_nodes(s, answer);
-        if (rv != EXIT_OK || !print_found(s, answer)) {
+        if (!print_found(s, answer)) {
             message_free(answer);
             break;
         }
@@ -281,7 +252,7 @@ static int take_steps(struct search *s)
     return rv;
 }
 
-/* As the nodes do, but older ones have no parser. */
+/* As the nodes do, so that a mistake is a usage error. */
 static int parse_filter(struct search *s)
 {
     char errmsg[ERRMSG_SIZE] = "out of memory";
@@ -311,12 +282,6 @@ int search_run(struct search *s)
     if (rv == EXIT_OK && m->schema) {
         s->coded = coded_new(s->cli, m->raw_avro, avro_bytes);
         rv = s->coded != NULL ? EXIT_OK : EXIT_FAILED;
-    }
-    if (rv == EXIT_OK && m->raw_avro) {
-        rv = coded_nodes_take_raw_avro(s->cli);
-    }
-    if (rv == EXIT_OK && avro_bytes != AVRO_BYTES_GUESS) {
-        rv = coded_nodes_take_avro_bytes(s->cli);
     }
     m->key = lend(&a->keys, s->texts[0], &m->n_key);
     if (s->n_keys > 0) {

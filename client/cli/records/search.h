@@ -34,8 +34,6 @@ struct search {
     struct field_filter *filter;
     struct coded *coded; /* for what the nodes have not decoded; NULL: records are shown as they are */
     bool since_zero, until_zero; /* 0 means any time in the request, so it asks for 1 ms more */
-    bool has_old_nodes;
-    bool found;
     bool warned;
     bool guess_told; /* AVRO_BYTES_WARNING */
 };

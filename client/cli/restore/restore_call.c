@@ -3,8 +3,6 @@
 #include "client/cli/output/json.h"
 #include "proto/native/merge.h"
 
-#define OPTIONS_VERSION 9
-
 int restore_call(struct cli *cli, Cairn__Native__RestoreRequest *request, Cairn__Native__RestoreResponse **response)
 {
     struct cairn_error error;
@@ -23,24 +21,4 @@ int restore_call(struct cli *cli, Cairn__Native__RestoreRequest *request, Cairn_
             (void)fprintf(stderr, "Reading the backup...\n");
         }
     }
-}
-
-int restore_require_options(struct cli *cli, const char *what)
-{
-    Cairn__Native__RestoreRequest request = CAIRN__NATIVE__RESTORE_REQUEST__INIT;
-    Cairn__Native__RestoreResponse *status = NULL;
-    int rv = restore_call(cli, &request, &status);
-
-    if (rv != EXIT_OK) {
-        return rv;
-    }
-    if (status->cluster_version < OPTIONS_VERSION) {
-        (void)fprintf(stderr,
-                      "cairn: %s needs cluster version %d: upgrade all nodes, and run \"cairn cluster upgrade "
-                      "--finalize\"\n",
-                      what, OPTIONS_VERSION);
-        rv = EXIT_FAILED;
-    }
-    message_free(status);
-    return rv;
 }

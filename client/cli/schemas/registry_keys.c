@@ -46,7 +46,7 @@ static int list_kek(struct cli *cli, const char *name, json_t *keys)
 int registry_list_keys(struct cli *cli, json_t **keys)
 {
     json_t *keks = NULL;
-    int rv = registry_ask(cli, "GET", NULL, true, &keks, KEKS); /* older nodes have no such route */
+    int rv = registry_ask(cli, "GET", NULL, false, &keks, KEKS);
 
     *keys = json_array();
     for (size_t i = 0; i < json_array_size(keks) && rv == EXIT_OK; i++) {

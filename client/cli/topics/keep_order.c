@@ -179,9 +179,6 @@ static int ask_to_add(struct cli *cli, Cairn__Native__AddHeldPartitionsRequest *
     if (admin_ask(cli->client, request, request->timeout_ms, "add partitions", (void *)preview, &error) == 0) {
         return EXIT_OK;
     }
-    if (error.code == CAIRN_ERR_UNKNOWN_CALL) {
-        cli_warn("--keep-order needs a cluster that is finalized at release 0.8.0");
-    }
     return cli_fail(&error);
 }
 

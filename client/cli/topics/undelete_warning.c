@@ -23,27 +23,13 @@
 struct warning {
     struct cli *cli;
     const char *topic;
-    bool replaced;
     bool has_groups;
     bool has_unchecked;
     uint32_t only_node; /* the admin socket reaches no other coordinator; 0: all can be reached */
 };
 
-static bool may_keep_position(const struct warning *w, const struct cairn_group_info *group)
-{
-    bool has_classic_members = !group->managed && strcmp(group->state, "Empty") != 0;
-
-    return group->protocol_type[0] == '\0' || (!w->replaced && has_classic_members);
-}
-
 static void begin_list(struct warning *w)
 {
-    if (!w->replaced) {
-        (void)fprintf(stderr,
-                      "Warning: if another topic has had the name \"%s\" since the deletion, running consumers keep "
-                      "their positions from that topic, and can skip records.\n",
-                      w->topic);
-    }
     (void)fprintf(stderr,
                   "If one of these groups has such a consumer, stop it, and set the restored offsets again with "
                   "\"cairn group reset-offsets\":\n");
@@ -87,9 +73,9 @@ static void print_offsets(struct warning *w, const char *group, uint32_t coordin
     cairn_group_offsets_free(offsets);
 }
 
-void undelete_warn(struct cli *cli, const char *topic, bool replaced)
+void undelete_warn(struct cli *cli, const char *topic)
 {
-    struct warning w = {.cli = cli, .topic = topic, .replaced = replaced};
+    struct warning w = {.cli = cli, .topic = topic};
     bool on_socket = cli->bootstrap != NULL && strncmp(cli->bootstrap, "unix:", strlen("unix:")) == 0;
     struct cairn_cluster_status *status;
     struct cairn_group_list *list = NULL;
@@ -98,20 +84,18 @@ void undelete_warn(struct cli *cli, const char *topic, bool replaced)
 
     cli_limit(0); /* the topic is back, so the command must not time out now */
     (void)fflush(stdout);
-    if (replaced) {
-        (void)fprintf(stderr,
-                      "Warning: another topic has had the name \"%s\". Members of groups return to their committed "
-                      "offsets by themselves, and can process records twice. A running consumer that calls assign() "
-                      "keeps its position, and can skip records.\n",
-                      topic);
-    }
+    (void)fprintf(stderr,
+                  "Warning: another topic has had the name \"%s\". Members of groups return to their committed "
+                  "offsets by themselves, and can process records twice. A running consumer that calls assign() "
+                  "keeps its position, and can skip records.\n",
+                  topic);
     if (on_socket && cairn_admin_cluster_status(cli->client, TIMEOUT_MS, &status, &error) == 0) {
         w.only_node = status->node;
         cairn_cluster_status_free(status);
     }
     rv = cairn_admin_list_groups(cli->client, TIMEOUT_MS, &list, &error);
     for (size_t i = 0; rv == 0 && i < list->count; i++) {
-        if (may_keep_position(&w, &list->groups[i])) {
+        if (list->groups[i].protocol_type[0] == '\0') { /* the members of other groups are restarted */
             print_offsets(&w, list->groups[i].name, list->groups[i].coordinator_node);
         }
     }
@@ -123,7 +107,7 @@ void undelete_warn(struct cli *cli, const char *topic, bool replaced)
         (void)fprintf(stderr, "Not all groups could be checked. Run \"cairn group describe\" for those now%s.\n",
                       on_socket ? ", over a network port: the admin socket reaches only the groups of its own node"
                                 : ", before their consumers commit again");
-    } else if (replaced && !w.has_groups) {
+    } else if (!w.has_groups) {
         (void)fprintf(stderr, "Of the groups that you may describe, none has offsets from such a consumer.\n");
     }
     cairn_group_list_free(list);
@@ -209,17 +193,15 @@ void undelete_warn_of_erasures(struct cli *cli, const char *topic, int64_t delet
 
     cli_answered(cli);
     if (admin_ask(cli->client, &request, cli_left_ms(cli), "erase", (void *)&s, &error) != 0) {
-        if (error.code != CAIRN_ERR_UNKNOWN_CALL) {
-            (void)fprintf(stderr, "Warning: could not check whether keys were erased while \"%s\" was deleted: %s\n",
-                          topic, escaped(error.text));
-        }
+        (void)fprintf(stderr, "Warning: could not check whether keys were erased while \"%s\" was deleted: %s\n", topic,
+                      escaped(error.text));
         return;
     }
     bool is_listed = false;
     for (size_t i = 0; i < s->n_requests; i++) {
         is_listed = is_listed || s->requests[i]->accepted_ms >= deleted_ms;
     }
-    /* Below cluster version 12, requests are not listed. */
+    /* Requests that were stored before cluster version 12 are not listed. */
     if (is_listed ||
         (s->n_requests == 0 && (s->keys_pending || (s->keys_index != 0 && s->round_began_ms >= deleted_ms)))) {
         (void)fprintf(stderr,
@@ -284,7 +266,7 @@ void undelete_warn_of_schedules(struct cli *cli, const char *topic, bool replace
     cli_limit(0);
     (void)fflush(stdout);
     if (schedules_describe(cli, NULL, NULL, TIMEOUT_MS, &all, &error) != 0) {
-        return; /* older clusters have none, and "cairn cluster check" also names paused ones */
+        return; /* "cairn cluster check" also names paused ones */
     }
     for (size_t i = 0; i < all->n_schedules; i++) {
         const Cairn__Native__ScheduleTopic *s = all->schedules[i];

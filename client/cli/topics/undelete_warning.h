@@ -4,9 +4,8 @@
 
 #include "client/cli/cli.h"
 
-/* Prints to standard error. With @replaced, another topic had the name, and the cluster restarts the members of groups.
- * Otherwise the cluster is too old for both, and nothing is printed unless a group may be affected. */
-void undelete_warn(struct cli *cli, const char *topic, bool replaced);
+/* After another topic has had the name of @topic. Prints to standard error. */
+void undelete_warn(struct cli *cli, const char *topic);
 
 /* After @topic has replaced another one: prints to standard error if it is a GROUP.retry. */
 void undelete_warn_of_retries(struct cli *cli, const char *topic);

@@ -115,7 +115,7 @@ struct cairn_role_member {
     bool deny_only; /* the user was deleted, so only the role's deny rules count */
 };
 
-/* Like cairn_admin_change_access(). Errors: also CAIRN_ERR_VERSION, the cluster is too old for roles. */
+/* Like cairn_admin_change_access(). */
 CAIRN_API int cairn_admin_change_role(struct cairn_client *client, const struct cairn_role *remove,
                                       const struct cairn_role *put, uint32_t timeout_ms, size_t *removed,
                                       struct cairn_error *error);

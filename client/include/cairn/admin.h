@@ -65,7 +65,7 @@ struct cairn_partition_info {
     const uint32_t *replicas;
     size_t replica_count;
     uint32_t preferred_node;
-    /* What the leader said a moment ago. -1: it has not answered, or the node is too old to ask it. */
+    /* What the leader said a moment ago. -1: it has not answered. */
     int64_t log_start;      /* the first offset that can still be read */
     int64_t high_watermark; /* the offset after the last committed record */
     int64_t bytes;          /* of the records that are kept, as they are stored: each replica has as many */
@@ -180,8 +180,7 @@ enum cairn_drain {
     CAIRN_DRAIN_TELL,  /* change nothing */
     CAIRN_DRAIN_BEGIN, /* the node gives all leaderships away, and gets none */
     CAIRN_DRAIN_END,   /* it may lead again */
-    /* Like CAIRN_DRAIN_BEGIN, but like CAIRN_DRAIN_TELL while a drain would not make the node safe to stop. Nodes before
-     * release 0.5.0 always begin. */
+    /* Like CAIRN_DRAIN_BEGIN, but like CAIRN_DRAIN_TELL while a drain would not make the node safe to stop. */
     CAIRN_DRAIN_BEGIN_IF_SAFE
 };
 
@@ -321,8 +320,7 @@ CAIRN_API int cairn_admin_check_topic_change(struct cairn_client *client, const 
 /* Also works while the metadata group has no leader. */
 CAIRN_API int cairn_admin_list_nodes(struct cairn_client *client, uint32_t timeout_ms, struct cairn_node_list **list,
                                      struct cairn_error *error);
-/* Begins the change, unless @dry_run is set or @list has obstacles. Errors: CAIRN_ERR_NOT_FOUND (no such node),
- * CAIRN_ERR_VERSION (an upgrade is not finalized). */
+/* Begins the change, unless @dry_run is set or @list has obstacles. Errors: CAIRN_ERR_NOT_FOUND (no such node). */
 CAIRN_API int cairn_admin_change_node(struct cairn_client *client, uint32_t node, enum cairn_node_change change,
                                       bool dry_run, uint32_t timeout_ms, struct cairn_node_list **list,
                                       struct cairn_error *error);

@@ -97,8 +97,8 @@ enum cairn_rebalance {
  * Poll returns later errors. These are final until the program subscribes again: CAIRN_ERR_FENCED_INSTANCE (another
  * member uses the same group_instance_id now), CAIRN_ERR_INVALID_GROUP, CAIRN_ERR_GROUP_FULL,
  * CAIRN_ERR_INCONSISTENT_PROTOCOL (the members have no assignor in common), CAIRN_ERR_INVALID_SESSION_TIMEOUT. With
- * group_protocol=consumer also CAIRN_ERR_INVALID_REGEX, CAIRN_ERR_UNRELEASED_INSTANCE (a member with this
- * group_instance_id runs, or crashed less than a session ago) and CAIRN_ERR_VERSION (the cluster is too old). */
+ * group_protocol=consumer also CAIRN_ERR_INVALID_REGEX and CAIRN_ERR_UNRELEASED_INSTANCE (a member with this
+ * group_instance_id runs, or crashed less than a session ago). */
 CAIRN_API int cairn_consumer_subscribe(struct cairn_consumer *consumer, const char *const *topics, size_t count,
                                        struct cairn_error *error);
 

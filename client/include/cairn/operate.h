@@ -64,7 +64,7 @@ enum cairn_recover_flag {
 
 /* Lets the partition go on with the copy of @node (0: the best one), and deletes all other copies. This can lose
  * acknowledged records. The metadata is partition 0 of "__cluster_metadata". Errors: CAIRN_ERR_UNKNOWN_TOPIC,
- * CAIRN_ERR_REFUSED (it has a majority, the metadata has none, or there is no such copy), CAIRN_ERR_VERSION. */
+ * CAIRN_ERR_REFUSED (it has a majority, the metadata has none, or there is no such copy). */
 CAIRN_API int cairn_admin_recover_partition(struct cairn_client *client, const char *topic, uint32_t partition,
                                             uint32_t node, unsigned flags, uint32_t timeout_ms,
                                             struct cairn_recovery **recovery, struct cairn_error *error);
@@ -128,7 +128,7 @@ CAIRN_API int cairn_admin_get_configs(struct cairn_client *client, uint32_t time
                                       struct cairn_error *error);
 CAIRN_API void cairn_config_list_free(struct cairn_config_list *list); /* NULL is allowed */
 /* Makes all @changes (at most 64), or none. An empty value resets a config to its default. Errors:
- * CAIRN_ERR_INVALID_CONFIG, CAIRN_ERR_VERSION (an upgrade is not finalized). */
+ * CAIRN_ERR_INVALID_CONFIG. */
 CAIRN_API int cairn_admin_set_configs(struct cairn_client *client, const struct cairn_setting *changes, size_t count,
                                       unsigned flags, uint32_t timeout_ms, struct cairn_error *error);
 

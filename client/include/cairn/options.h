@@ -77,8 +77,8 @@
  *   on_out_of_range          what to do if the position is outside of the log, for example because its records were
  *                            deleted. error: poll returns an error; earliest: continue at the first record; latest:
  *                            continue at the end. If the topic was deleted and created again, error means the same,
- *                            and the other two read the new topic from its first record. From cluster version 9
- *                            on, a member of a group starts over without an error. Default: error
+ *                            and the other two read the new topic from its first record. A member of a group
+ *                            starts over without an error. Default: error
  *   on_damaged               what to do after poll has reported a batch that cannot be read: retry fetches it again,
  *                            skip loses its records and continues after it. Default: retry
  *   fetch_max_bytes          size limit of one answer, for each partition. Default: 2097152

@@ -166,7 +166,7 @@ CAIRN_API int cairn_producer_flush(struct cairn_producer *producer, uint32_t tim
 
 /* Begins a transaction. May wait until the last one has ended everywhere. Errors: CAIRN_ERR_TIMEOUT,
  * CAIRN_ERR_PRODUCER_FENCED, CAIRN_ERR_TRANSACTION_STATE (a transaction is open, or the outcome of its commit is not
- * known yet), CAIRN_ERR_VERSION (the upgrade of the cluster is not finalized), CAIRN_ERR_INVALID (no transactional_id),
+ * known yet), CAIRN_ERR_INVALID (no transactional_id),
  * CAIRN_ERR_UNKNOWN_OUTCOME (nobody can tell any more what became of the last commit: close the producer). */
 CAIRN_API int cairn_producer_begin(struct cairn_producer *producer, uint32_t timeout_ms, struct cairn_error *error);
 

@@ -2,7 +2,7 @@
  *
  * The members of a share group take single records, from the same partitions. Each record is locked for its member
  * until that accepts, releases or rejects it. A record can come again after a crash, so the work must bear repetition.
- * <cairn/worker.h> runs the jobs for you, and says what a cluster before release 0.7.0 cannot promise.
+ * <cairn/worker.h> runs the jobs for you.
  * A new group skips the waiting records, unless you prepare it with: cairn group retries printers on --from earliest
  *
  *     #include <cairn/cairn.h>
@@ -92,7 +92,7 @@ CAIRN_API void cairn_job_release(struct cairn_job *job, const char *reason, uint
 CAIRN_API void cairn_job_reject(struct cairn_job *job, const char *reason);
 /* For a failure that is not the record's fault: it comes again without using up an attempt, and without the back-off.
  * The member first keeps it locked for @delay_ms, but only until max_hold_ms or its own stop. Without a delay or a
- * pause of the worker, it comes again at once. In a cluster before release 0.7.0, this is a release. */
+ * pause of the worker, it comes again at once. */
 CAIRN_API void cairn_job_return(struct cairn_job *job, uint32_t delay_ms);
 
 /* Waits until no ended job is on its way. 0: the ends of all jobs since the last flush are durable. Otherwise some of

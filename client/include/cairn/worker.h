@@ -49,11 +49,7 @@
  * The worker begins a job only if it can expect to finish it: its lock is valid by the clock, and results are being
  * written. A failed result or acknowledgement, a lost lock and an overdue job are reported with the job's topic,
  * partition, offset and cause: as CAIRN_EVENT_JOB_TROUBLE if the client has a callback for events, and otherwise on
- * standard error. A crash of the worker is not reported.
- *
- * This needs a cluster that is finalized at release 0.7.0. With older nodes the worker runs, but a change of leader can
- * repeat and reorder jobs, prefetched jobs lose an attempt at a stop, and a job that crashes the worker can use up the
- * attempts of others. The worker then reports CAIRN_EVENT_GROUP_TROUBLE with CAIRN_ERR_VERSION once. */
+ * standard error. A crash of the worker is not reported. */
 #ifndef CAIRN_WORKER_H
 #define CAIRN_WORKER_H
 

@@ -175,12 +175,6 @@ int admin_change_access(struct cairn_client *client, struct access_side remove, 
     rv = sides[0].error != 0 ? sides[0].error : sides[1].error;
     *response = NULL;
     rv = rv != 0 ? fail(error, rv) : admin_ask(client, &m, timeout_ms, "change access", response, error);
-    /* An older node refuses the rules of roles, and ignores their members. */
-    if (rv == 0 && m.put->n_members + m.remove->n_members > 0 && !(*response)->knows_roles) {
-        message_free(*response);
-        *response = NULL;
-        rv = error_set(error, ERR_VERSION, "change access: roles need nodes of release 0.4.0; nothing was changed");
-    }
     arena_close(&sides[0].arena);
     arena_close(&sides[1].arena);
     return rv;

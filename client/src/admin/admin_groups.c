@@ -294,18 +294,8 @@ int admin_group_lag(struct cairn_client *client, const char *group, bool acknowl
     m.n_groups = 1;
     m.acknowledge = acknowledge;
     rv = group_run(client, &m, timeout_ms, what, &answer, error);
-    if (rv == 0 && acknowledge && ((Cairn__Native__GroupLagResponse *)answer)->groups[0]->status == NULL) {
-        *lag = NULL; /* an older node ignores the request to acknowledge, and sends no status */
-        rv = ERR_VERSION;
-    }
     if (rv != 0) {
         message_free(answer);
-    }
-    if (rv == ERR_VERSION && acknowledge) {
-        return error_set(error, rv, "%s: acknowledging needs an upgraded cluster: run \"cairn cluster upgrade --finalize\"",
-                         what);
-    }
-    if (rv != 0) {
         return rv;
     }
     *lag = lag_build((void *)answer);
@@ -451,10 +441,7 @@ static int set_offsets(struct cairn_client *client, const char *group, bool shar
     }
     message_free(answer);
     if (share && (rv == ERR_UNKNOWN_MEMBER || rv == ERR_GROUP_NOT_FOUND)) {
-        error_set(error, rv,
-                  "%s: the share group was deleted, or its coordinator is older than 0.5.0. Upgrade the nodes, or use "
-                  "kafka-share-groups --reset-offsets",
-                  what);
+        error_set(error, rv, "%s: the share group was deleted", what);
     } else if (rv == ERR_UNKNOWN_MEMBER || rv == ERR_NON_EMPTY_GROUP) {
         error_set(error, rv, "%s: the group has members: stop them, then try again", what);
     }

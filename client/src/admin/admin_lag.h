@@ -5,7 +5,7 @@
 #include <cairn/group_admin.h>
 
 /* cairn_admin_group_lag(). With @acknowledge it also clears the group's count of records that were deleted unread.
- * Further errors then: CAIRN_ERR_VERSION. admin_answer_of(*@lag) has the statuses, in the order of the partitions. */
+ * admin_answer_of(*@lag) has the statuses, in the order of the partitions. */
 int admin_group_lag(struct cairn_client *client, const char *group, bool acknowledge, uint32_t timeout_ms,
                     struct cairn_group_lag **lag, struct cairn_error *error);
 

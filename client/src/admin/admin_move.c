@@ -62,7 +62,7 @@ static int send_batch(struct cairn_client *client, struct cairn_move *moves, siz
         return rv;
     }
     if (in->n_results != n) {
-        rv = error_set(error, ERR_VERSION, "move partitions: the node is too old for this request");
+        rv = error_set(error, ERR_MALFORMED, "move partitions: the answer lacks results");
     }
     for (size_t i = 0; rv == 0 && i < n; i++) {
         rv = take_result(&moves[i], in->results[i], error);

@@ -9,8 +9,7 @@
 int admin_reset_partitions(struct cairn_client *client, const char *group, bool share,
                            const struct cairn_topic_partition *offsets, size_t count, int *codes, uint32_t timeout_ms,
                            struct cairn_error *error);
-/* Creates the share group, and sets its start offsets in the partitions that it has not begun to read. All nodes must
- * run 0.8.0. */
+/* Creates the share group, and sets its start offsets in the partitions that it has not begun to read. */
 int admin_start_share_group(struct cairn_client *client, const char *group, const struct cairn_topic_partition *offsets,
                             size_t count, uint32_t timeout_ms, struct cairn_error *error);
 

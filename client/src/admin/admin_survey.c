@@ -24,8 +24,6 @@ static Cairn__Native__SurveyRequest request_of(unsigned what, bool whole)
     return m;
 }
 
-/* ---- nodes that lack the call, before and during an upgrade ---- */
-
 __attribute__((format(printf, 5, 6))) static bool add_finding(Cairn__Native__SurveyResponse *whole,
                                                               enum cairn_severity severity, const char *code,
                                                               const char *fix, const char *format, ...)
@@ -45,69 +43,6 @@ __attribute__((format(printf, 5, 6))) static bool add_finding(Cairn__Native__Sur
     f->text = strdup(text);
     f->fix = strdup(fix);
     return f->code != NULL && f->text != NULL && f->fix != NULL;
-}
-
-static bool add_status(Cairn__Native__SurveyResponse *whole, const struct cairn_cluster_status *status)
-{
-    static const char fix[] = "start the nodes that are down: cairn cluster status";
-
-    whole->cluster_id.data = malloc(CAIRN_ID_SIZE);
-    if (whole->cluster_id.data == NULL) {
-        return false;
-    }
-    whole->cluster_id.len = CAIRN_ID_SIZE;
-    memcpy(whole->cluster_id.data, status->cluster_id, CAIRN_ID_SIZE);
-    for (const struct cairn_node_info *info = status->nodes; info < status->nodes + status->node_count; info++) {
-        Cairn__Native__SurveyNode *node = message_add(whole, "nodes");
-
-        if (node == NULL) {
-            return false;
-        }
-        node->node = info->node;
-        node->alive = info->alive;
-        node->address = strdup(info->address);
-        node->rack = strdup(info->rack);
-        if (node->address == NULL || node->rack == NULL) {
-            return false;
-        }
-        if (!info->alive && !add_finding(whole, CAIRN_SEVERITY_WARNING, "node_down", "start it",
-                                         "Node %u is down, or node %u cannot reach it", info->node, status->node)) {
-            return false;
-        }
-    }
-    whole->stale = status->metadata_leader_node == 0;
-    if (whole->stale && !add_finding(whole, CAIRN_SEVERITY_ERROR, "metadata_no_quorum", fix, "The metadata has no leader")) {
-        return false;
-    }
-    return status->partitions_without_leader == 0 ||
-           add_finding(whole, CAIRN_SEVERITY_ERROR, "leaderless", fix, "%u partitions have no leader",
-                       status->partitions_without_leader);
-}
-
-/* In place of the first answer: the nodes, and the findings that follow from the cluster's status. */
-static int ask_status(struct cairn_client *client, uint32_t timeout_ms, Cairn__Native__SurveyResponse **whole,
-                      struct cairn_error *error)
-{
-    struct cairn_cluster_status *status;
-    int rv = cairn_admin_cluster_status(client, timeout_ms, &status, error);
-
-    if (rv != 0) {
-        return rv;
-    }
-    *whole = message_new(&cairn__native__survey_response__descriptor);
-    if (*whole == NULL || !add_status(*whole, status)) {
-        message_free(*whole);
-        rv = error_set(error, ERR_NOMEM, "survey the cluster: out of memory");
-    }
-    cairn_cluster_status_free(status);
-    return rv;
-}
-
-static bool add_old_node(Cairn__Native__SurveyResponse *whole, uint32_t node)
-{
-    return add_finding(whole, CAIRN_SEVERITY_NOTE, "program_old",
-                       "install the new program there, and: cairn-rolling-restart --help",
-                       "Node %u still runs an older program, which cannot check its disk and replicas", node);
 }
 
 /* ---- probes from this machine ---- */
@@ -159,7 +94,6 @@ static bool has_listener(Cairn__Native__ProbedListener **listeners, size_t n, co
     return false;
 }
 
-/* Nodes of release 0.5.0 do not say whether clients use a listener. */
 static bool is_in_use(const Cairn__Native__SurveyResponse *whole, const char *name)
 {
     bool is_used = false;
@@ -196,15 +130,15 @@ static bool add_probe_findings(Cairn__Native__SurveyResponse *whole, Cairn__Nati
     }
     if (ok && required != NULL && whole->n_listeners == 0) {
         return add_finding(whole, CAIRN_SEVERITY_WARNING, "listener_unreachable_here",
-                           "ask another node with --bootstrap, or check this one's release and listener.probes",
-                           "No listener was probed: the node that was asked lists none. It may run an older release, "
-                           "or have listener.probes = false");
+                           "ask another node with --bootstrap, or check this one's listener.probes",
+                           "No listener was probed: the node that was asked lists none. It may have "
+                           "listener.probes = false");
     }
     for (size_t i = 0; ok && required != NULL && i < whole->n_nodes; i++) {
         uint32_t node = whole->nodes[i]->node;
         if (whole->nodes[i]->answered && !has_listener(whole->listeners, whole->n_listeners, required, node, 0)) {
             ok = add_finding(whole, CAIRN_SEVERITY_WARNING, "listener_unreachable_here",
-                             "check the name, and the release, listener.probes and connections.max of that node",
+                             "check the name, and the listener.probes and connections.max of that node",
                              "Node %u was not probed: it has not announced a listener \"%.64s\" for probes", node,
                              required);
         }
@@ -418,13 +352,11 @@ static bool ask_others(struct cairn_client *client, unsigned what, uint32_t time
         struct cairn_error why = {0};
         ProtobufCMessage *part;
         char text[64];
-        int rv;
 
         snprintf(text, sizeof text, "Node %u could not be asked", nodes[i].node);
-        rv = admin_call_end(&calls[i], text, &part, &why);
+        (void)admin_call_end(&calls[i], text, &part, &why);
         if (ok && nodes[i].alive) {
-            ok = rv == ERR_UNKNOWN_CALL ? add_old_node(whole, nodes[i].node)
-                                        : merge_survey(whole, whole->nodes[i], (void *)part, why.text);
+            ok = merge_survey(whole, whole->nodes[i], (void *)part, why.text);
         }
         message_free(part);
     }
@@ -442,9 +374,6 @@ static int run_survey(struct cairn_client *client, unsigned what, bool probes, c
     int rv = ARGUMENTS("survey the cluster", error, {"survey", survey});
 
     rv = rv != 0 ? rv : admin_ask(client, &m, timeout_ms, "survey the cluster", &whole, error);
-    if (rv == ERR_UNKNOWN_CALL && what == CAIRN_SURVEY_FINDINGS) {
-        rv = ask_status(client, timeout_ms, &whole, error);
-    }
     if (rv != 0) {
         return rv;
     }

@@ -91,7 +91,6 @@ struct producer_partition {
     char *last_text;   /* the node's words for it; may be NULL */
     uint64_t retry_ns;
     uint64_t added_in; /* the number of the transaction that the partition belongs to */
-    uint64_t asked_in; /* the call that adds it */
 };
 
 struct accum {

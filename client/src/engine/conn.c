@@ -9,6 +9,7 @@
 #include "client/src/engine/login_refusal.h"
 #include "proto/native/native.pb-c.h"
 
+#define OLDEST_NODE_RELEASE "0.8.0" /* older nodes would ignore parts of the requests */
 #define CONN_PAYLOAD_MAX_DEFAULT FRAME_PAYLOAD_MAX
 
 static const struct frame_limits conn_limits = {.message_max = FRAME_MESSAGE_MAX, .payload_max = FRAME_PAYLOAD_MAX};
@@ -158,6 +159,13 @@ static void hello_apply(struct conn *conn, const Cairn__Native__HelloResponse *m
     static const uint8_t nil[sizeof conn->engine->cluster_id];
     struct engine *engine = conn->engine;
 
+    if (m->node_version[0] == '0' && strverscmp(m->node_version, OLDEST_NODE_RELEASE) < 0) {
+        snprintf(engine->trouble, sizeof engine->trouble,
+                 "%.100s runs release %.20s, and this client needs " OLDEST_NODE_RELEASE " or later", conn->address,
+                 m->node_version);
+        conn_drop(conn, ERR_VERSION);
+        return;
+    }
     /* A node that belongs to no cluster yet sends zeros. */
     if (m->cluster_id.len == sizeof nil && memcmp(m->cluster_id.data, nil, sizeof nil) != 0) {
         if (engine->cluster_known && memcmp(engine->cluster_id, m->cluster_id.data, sizeof engine->cluster_id) != 0) {

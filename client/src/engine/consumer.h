@@ -178,7 +178,7 @@ void consumer_processed(struct consumer_partition *p, int64_t offset);
  * ERR_NOMEM. */
 int consumer_given(struct consumer_partition *p, int64_t offset) MUST_USE;
 bool consumer_done(struct consumer_partition *p, int64_t offset);
-/* Like consumer_done(), for a record whose failure was reported. Before release 0.7.0 programs had to report it as done
+/* Like consumer_done(), for a record whose failure was reported. The program may report it as done
  * too, so one consumer_done() still succeeds for each of the last CONSUMER_FAILED_MAX such records. */
 bool consumer_failed(struct consumer_partition *p, int64_t offset);
 /* True if consumer_take() would return a chunk. */

@@ -61,7 +61,6 @@
 #define PRODUCER_RETRY_MAX_MS 500
 #define TRANSACTION_TIMEOUT_MS 60000      /* default */
 #define TRANSACTION_TIMEOUT_MAX_MS INT32_MAX /* nodes refuse more than their transaction.max.timeout.ms */
-#define TRANSACTION_ADD_MAX 10000         /* partitions in one request */
 #define PRODUCER_HEADERS_MAX 1024     /* headers of one record */
 #define PRODUCER_FREE_BATCHES_MAX 256 /* kept for reuse */
 

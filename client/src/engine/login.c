@@ -164,8 +164,6 @@ static void answered(struct request *r, int status, const struct frame *frame)
     m = protobuf_c_message_unpack(kind, NULL, frame->header.message_length, frame->message);
     if (m == NULL) {
         conn_drop(r->conn, ERR_MALFORMED);
-    } else if (status == ERR_UNKNOWN_CALL) {
-        succeed(r->conn, 0); /* an older node authenticates nobody */
     } else if (status != 0) {
         fail(r->conn, status, ((Cairn__Native__Failure *)m)->text);
     } else {

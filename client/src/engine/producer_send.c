@@ -171,9 +171,11 @@ static void partition_pick(struct producer *p, struct producer_partition *pp)
             producer_reset(p, pp);
         }
     }
-    if (conn == NULL || pp->retrying || pp->reset_wanted || list_empty(&pp->queue) || !partition_identity(p, pp) ||
-        (producer_has_transactions(p) && !transaction_has(p, pp))) {
+    if (conn == NULL || pp->retrying || pp->reset_wanted || list_empty(&pp->queue) || !partition_identity(p, pp)) {
         return;
+    }
+    if (producer_has_transactions(p)) {
+        transaction_add(p, pp);
     }
     list_for_each (pos, &pp->queue) {
         struct batch *b = list_entry(pos, struct batch, link);
@@ -250,7 +252,7 @@ static int build_pack(struct producer *p, size_t index, struct request **out)
         m.timeout_ms = PRODUCER_REQUEST_WAIT_MS;
         m.transactional_id = p->config.transactional_id;
         m.rack = p->engine->rack;
-        m.adds = p->transaction.version_2;
+        m.adds = producer_has_transactions(p);
         r = request_new(CALL_PRODUCE, cairn__native__produce_request__get_packed_size(&m), build->count,
                         build->count * sizeof(struct producer_entry));
         if (r != NULL) {

@@ -65,8 +65,7 @@ struct job {
     bool replaced; /* the record was delivered again, and a new job has its place in the queue's table */
     struct queue_node *node; /* that has the lock, as far as is known */
     struct list ack_link;    /* in that node's @unsent or @sent, or in neither */
-    /* Owns its reason, which may be NULL. Its type is JOB_OPEN unless the job is in @sent. With a lock of 0, only @node
-     * knows the lock, as before cluster version 13. */
+    /* Owns its reason, which may be NULL. Its type is JOB_OPEN unless the job is in @sent. */
     Cairn__Native__QueueAck ack;
     UT_hash_handle hh;
     uint8_t bytes[];
@@ -155,7 +154,6 @@ struct engine_queue {
     struct engine_call *beating;
     uint64_t beat_ns;
     uint64_t tick_ns;
-    bool warned_of_version;
     struct membership_parts expected;
     uint64_t expected_ns; /* their next check */
     struct membership_parts parts;

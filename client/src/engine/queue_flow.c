@@ -88,9 +88,8 @@ static bool is_held_back(const struct engine_queue *q)
 bool queue_flow_lock_is_valid(const struct job *job)
 {
     const struct engine_queue *q = job->queue;
-    uint64_t lock_ns = queue_job_has_stored_lock(job) ? MIN(q->lock_ns, INHERITED_LOCK_NS) : q->lock_ns;
 
-    return q->now_ns - job->renewed_ns <= lock_ns;
+    return q->now_ns - job->renewed_ns <= MIN(q->lock_ns, INHERITED_LOCK_NS);
 }
 
 static bool has_waited_too_long(const struct job *job)
@@ -99,9 +98,6 @@ static bool has_waited_too_long(const struct job *job)
 
     if (!queue_flow_lock_is_valid(job)) {
         return true;
-    }
-    if (!queue_job_has_stored_lock(job)) {
-        return false; /* it cannot be returned, so it stays as long as its lock */
     }
     if (q->concurrency > 0 && q->now_ns - job->since_ns > WORKER_WAIT_MAX_NS &&
         (job->state == JOB_READY || is_held_back(q))) {

@@ -14,11 +14,6 @@ void queue_response_done(struct engine_queue *q); /* unlocks */
 
 /* ---- queue_job.c */
 
-static inline bool queue_job_has_stored_lock(const struct job *job)
-{
-    return job->ack.lock != 0;
-}
-
 /* Copies @data, which may be NULL, to *at, and advances that. */
 const void *queue_copy(uint8_t **at, const void *data, size_t size);
 /* Record number @n of @result has arrived. */

@@ -128,7 +128,7 @@ void queue_job_give_up(struct job *job)
 {
     assert(job->state <= JOB_RUNNING);
     assert(job->results == 0);
-    if (!queue_job_has_stored_lock(job) || job->lock_lost) {
+    if (job->lock_lost) {
         queue_job_settle(job, 0); /* if the lock still exists, it expires or ends with the session */
         return;
     }
@@ -153,7 +153,7 @@ void engine_queue_end(struct job *job, uint32_t type, const char *reason, uint32
 {
     assert(job->state == JOB_RUNNING);
     job->outcome = type;
-    if (type == JOB_RETURN && (!queue_job_has_stored_lock(job) || MUTANT(RETURN_COSTS_ATTEMPT))) {
+    if (type == JOB_RETURN && MUTANT(RETURN_COSTS_ATTEMPT)) {
         job->outcome = JOB_RELEASE;
     }
     job->ack.delay_ms = delay_ms;
@@ -380,6 +380,5 @@ void queue_job_receive(struct queue_node *node, const struct meta_topic *topic,
     job->ack.lock = result->lock;
     job->ack.epoch = result->epoch;
     job->lock_lost = false;
-    /* Only a stored lock can be returned at no cost. */
-    job->renewed_ns = queue_job_has_stored_lock(job) ? earliest_arrival_ns(node) : q->now_ns;
+    job->renewed_ns = earliest_arrival_ns(node);
 }

@@ -65,18 +65,6 @@ static int take_records(struct queue_node *node, const struct meta_topic *topic,
     return n == p->n_attempts ? 0 : ERR_MALFORMED;
 }
 
-static void warn_of_version(struct engine_queue *q)
-{
-    if (q->concurrency > 0 && !q->warned_of_version) {
-        q->warned_of_version = true;
-        engine_event_post(
-            q->engine, ENGINE_GROUP_TROUBLE, ERR_VERSION, NULL, q->group,
-            "until the cluster's upgrade to 0.7.0 is finalized, a change of leader can repeat and reorder "
-            "jobs, prefetched jobs lose an attempt at a stop, and a job that crashes the worker is not "
-            "isolated");
-    }
-}
-
 static void take_result(struct queue_node *node, const Cairn__Native__QueuePartitionResult *p)
 {
     struct engine_queue *q = node->queue;
@@ -93,7 +81,7 @@ static void take_result(struct queue_node *node, const Cairn__Native__QueueParti
     queue_complain(q, take_records(node, topic, p), topic->name, "");
     queue_complain(q, (int)p->error, topic->name, "");
     if (p->n_attempts > 0 && p->lock == 0) {
-        warn_of_version(q);
+        queue_complain(q, ERR_VERSION, topic->name, "the cluster's upgrade is not finalized");
     }
     if (means_other_leader(p->error)) {
         meta_not_leader(q->engine, topic, p->partition, node->id, 0, NULL, 0);
@@ -131,7 +119,7 @@ static bool can_repeat(const struct job *job, int error)
 {
     bool may_pass = error == ERR_UNKNOWN_TOPIC || err_retriable(error);
 
-    return may_pass && queue_job_has_stored_lock(job) && !job->replaced && !MUTANT(ACK_NOT_REPEATED);
+    return may_pass && !job->replaced && !MUTANT(ACK_NOT_REPEATED);
 }
 
 /* What must be repeated is posted again by the next tick. */
@@ -149,7 +137,7 @@ static void job_acknowledged(struct job *job, int error)
         }
         return;
     }
-    if (error == 0 || !queue_job_has_stored_lock(job)) {
+    if (error == 0) {
         job->renewed_ns = job->node->ack_ns;
     } else if (error == ERR_RECORD_NOT_HELD) {
         queue_job_lose_lock(job);
@@ -167,7 +155,7 @@ static void job_acknowledged(struct job *job, int error)
 
 static int ack_error_of(const Cairn__Native__QueuePartitionResult *p, const struct job *job)
 {
-    if (p->ack_error != ERR_RECORD_NOT_HELD || p->n_not_held == 0 || !queue_job_has_stored_lock(job)) {
+    if (p->ack_error != ERR_RECORD_NOT_HELD || p->n_not_held == 0) {
         return (int)p->ack_error;
     }
     for (size_t i = 0; i < p->n_not_held; i++) {
@@ -465,13 +453,10 @@ static bool may_renew(const struct job *job)
 static bool needs_renewal(const struct job *job)
 {
     const struct engine_queue *q = job->queue;
-    uint64_t interval_ns = q->lock_ns / 3;
+    uint64_t interval_ns = MIN(q->lock_ns / 3, RENEW_STORED_NS);
 
     if (job->lock_lost || !may_renew(job)) {
         return false;
-    }
-    if (queue_job_has_stored_lock(job)) {
-        interval_ns = MIN(interval_ns, RENEW_STORED_NS);
     }
     return q->now_ns - job->renewed_ns > interval_ns && !MUTANT(LONG_JOB_NOT_RENEWED);
 }
@@ -485,9 +470,7 @@ static void tick_job(struct job *job)
         queue_job_settle(job, ERR_UNKNOWN_OUTCOME);
         return;
     }
-    if (queue_job_has_stored_lock(job)) {
-        follow_leader(job);
-    }
+    follow_leader(job);
     /* A job whose result is refused needs further fetches, because only other jobs can show that it must fail. */
     if (job->is_overdue && job->outcome == JOB_ACCEPT && (job->results_refused == 0 || MUTANT(REFUSAL_STOPS_FETCHES))) {
         job->node->has_late_accept = true;

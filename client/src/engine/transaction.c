@@ -11,6 +11,7 @@
 #include "proto/native/native.pb-c.h"
 
 #define CALL_TIMEOUT_MS 10000 /* then a new call is made */
+#define PROTOCOL_VERSION 2 /* of transactions: a batch adds its partition, and a commit raises the epoch */
 #define RETRY_MS 50
 #define CHAIN_MS 50 /* the longest pause between chained transactions */
 
@@ -109,6 +110,9 @@ static bool is_fenced(int status)
 
 static const char *reason(int status, const struct engine_call *call)
 {
+    if (status == ERR_VERSION) {
+        return "the cluster's upgrade is not finalized";
+    }
     return is_fenced(status)
                ? "another producer has taken over the transactional id, or the transaction was open for longer "
                  "than transaction_timeout_ms"
@@ -129,15 +133,18 @@ static int renewed(struct producer *p, const struct frame *frame)
 {
     Cairn__Native__InitTransactionsResponse *m =
         cairn__native__init_transactions_response__unpack(NULL, frame->header.message_length, frame->message);
-    bool valid = m != NULL && take_epoch(p, m->producer_id, m->producer_epoch);
+    int rv = 0;
 
-    if (valid) {
-        p->transaction.version_2 = m->version >= 2;
+    if (m == NULL) {
+        return ERR_MALFORMED;
     }
-    if (m != NULL) {
-        cairn__native__init_transactions_response__free_unpacked(m, NULL);
+    if (m->version < PROTOCOL_VERSION) {
+        rv = ERR_VERSION;
+    } else if (!take_epoch(p, m->producer_id, m->producer_epoch)) {
+        rv = ERR_MALFORMED;
     }
-    return valid ? 0 : ERR_MALFORMED;
+    cairn__native__init_transactions_response__free_unpacked(m, NULL);
+    return rv;
 }
 
 static void renew_done(struct engine_call *call, int status, const struct frame *frame)
@@ -171,89 +178,16 @@ static void renew(struct producer *p)
     ask(p, &m.base, renew_done);
 }
 
-static void add_done(struct engine_call *call, int status, const struct frame *frame)
-{
-    struct producer *p = call->owner;
-    struct transaction *t = &p->transaction;
-
-    call_ended(p, call);
-    t->add_wanted = true; /* for those that were not named, or must be named again */
-    list_for_each (pos, &p->active) {
-        struct producer_partition *pp = list_entry(pos, struct producer_partition, active_link);
-        if (status == 0 && pp->asked_in == t->adds) {
-            pp->added_in = t->number;
-        }
-    }
-    if (is_final(status)) {
-        accum_lock(&p->accum);
-        transaction_fail(p, is_fenced(status) ? ERR_PRODUCER_FENCED : ERR_TRANSACTION_STATE, reason(status, call));
-        accum_unlock(&p->accum);
-    } else if (status != 0) {
-        later(p);
-    }
-    engine_wake_at(p->engine, 0);
-}
-
-/* Names the partitions that have batches and do not belong to the transaction yet. */
-static void add(struct producer *p)
-{
-    struct transaction *t = &p->transaction;
-    Cairn__Native__AddToTransactionRequest m = CAIRN__NATIVE__ADD_TO_TRANSACTION_REQUEST__INIT;
-    Cairn__Native__GroupPartition *items;
-    size_t n = 0;
-
-    t->add_wanted = false;
-    list_for_each (pos, &p->active) {
-        n += list_entry(pos, struct producer_partition, active_link)->added_in != t->number;
-    }
-    n = n < TRANSACTION_ADD_MAX ? n : TRANSACTION_ADD_MAX;
-    items = calloc(n + 1, sizeof *items);
-    m.partitions = calloc(n + 1, sizeof *m.partitions);
-    t->adds++;
-    list_for_each (pos, &p->active) {
-        struct producer_partition *pp = list_entry(pos, struct producer_partition, active_link);
-        Cairn__Native__GroupPartition *item = &items[m.n_partitions];
-
-        if (items == NULL || m.partitions == NULL || m.n_partitions == n || pp->added_in == t->number ||
-            pp->topic->meta->partition_count == 0) {
-            continue;
-        }
-        cairn__native__group_partition__init(item);
-        item->topic_id.data = pp->topic->meta->id;
-        item->topic_id.len = sizeof pp->topic->meta->id;
-        item->partition = pp->partition;
-        m.partitions[m.n_partitions++] = item;
-        pp->asked_in = t->adds;
-    }
-    if (m.n_partitions > 0) {
-        m.transactional_id = p->config.transactional_id;
-        m.producer_id = p->producer_id;
-        m.producer_epoch = p->producer_epoch;
-        t->used = true;
-        ask(p, &m.base, add_done);
-    }
-    free(m.partitions);
-    free(items);
-}
-
-bool transaction_has(struct producer *p, struct producer_partition *pp)
+void transaction_add(struct producer *p, struct producer_partition *pp)
 {
     struct transaction *t = &p->transaction;
 
-    if (t->version_2 && pp->added_in != t->number) {
+    if (pp->added_in != t->number) {
         t->chains = t->partitions == 0 ? p->engine->now_ns < t->idle_ns : t->chains;
         t->partitions++;
         t->used = true;
         pp->added_in = t->number;
     }
-    if (pp->added_in == t->number) {
-        return true;
-    }
-    if (!t->add_wanted) {
-        t->add_wanted = true;
-        engine_wake_at(p->engine, 0);
-    }
-    return false;
 }
 
 static void count_end(struct transaction *t)
@@ -286,7 +220,7 @@ static void commit_done(struct engine_call *call, int status, const struct frame
     if (status == 0) {
         count_end(t);
         t->idle_ns = p->engine->now_ns + CHAIN_MS * NS_PER_MS;
-        go_to(p, t->version_2 && take_next_epoch(p, frame) ? TRANSACTION_READY : TRANSACTION_RENEWING, 0, "");
+        go_to(p, take_next_epoch(p, frame) ? TRANSACTION_READY : TRANSACTION_RENEWING, 0, "");
     } else if (!is_final(status)) {
         t->commit_repeated = t->commit_repeated || call->sent > 0;
         later(p);
@@ -305,7 +239,7 @@ static void send_commit(struct producer *p)
     m.transactional_id = p->config.transactional_id;
     m.producer_id = p->producer_id;
     m.producer_epoch = p->producer_epoch;
-    m.raises = p->transaction.version_2;
+    m.raises = true;
     m.chain = p->transaction.chains ? p->transaction.partitions : 0;
     ask(p, &m.base, commit_done);
 }
@@ -428,17 +362,13 @@ void transaction_turn(struct producer *p)
             go_to(p, TRANSACTION_READY, 0, ""); /* it was empty */
         }
         break;
-    case TRANSACTION_OPEN:
-    case TRANSACTION_FLUSHING:
-        if (t->add_wanted) {
-            add(p);
-        }
-        break;
     case TRANSACTION_READY:
         if (t->chained) {
             engine_wake_at(p->engine, t->idle_ns);
         }
         break;
+    case TRANSACTION_OPEN:
+    case TRANSACTION_FLUSHING:
     case TRANSACTION_STOPPED:
         break;
     }

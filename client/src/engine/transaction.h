@@ -2,8 +2,7 @@
  * group's offsets, count all together or not at all.
  * The id's coordinator gives each transaction an epoch of its own. So the cluster refuses requests of earlier
  * transactions that arrive late. Asking for the next epoch also ends what is open: that is how a transaction is
- * aborted. A batch adds its partition to the transaction, and the answer to the commit has the next epoch. (Clusters
- * before version 6 need a call for each of the two.)
+ * aborted. A batch adds its partition to the transaction, and the answer to the commit has the next epoch.
  * If transactions follow each other closely, they are chained: the commit of one also begins the next at the
  * coordinator, with the same partitions. That saves two rounds of syncs. If the program then pauses, the empty
  * transaction is aborted, because its timeout would fence the producer.
@@ -47,18 +46,15 @@ struct transaction {
     bool offsets_sent;
     bool chained; /* the coordinator may have begun the present or next transaction with the last commit */
     /* The engine's. */
-    bool version_2;           /* the cluster needs no calls to add partitions, or for the epoch after a commit */
     bool chains;              /* the commit of the present transaction asks for a chain */
     uint32_t partitions;      /* that it has written to */
     uint64_t idle_ns;         /* from then on, the last commit is too long ago for a chain */
     uint64_t number;          /* counts transactions */
     uint64_t flush;           /* FLUSHING: the last batch, for accum_flushed() */
     bool used;                /* the coordinator may know of it */
-    bool add_wanted;          /* a partition waits */
     bool commit_repeated;     /* an earlier commit may have been carried out */
     struct engine_call *call; /* under way */
     uint32_t coordinator;     /* that answered last; 0: not known */
-    uint64_t adds;            /* numbers the calls that add partitions */
     uint64_t retry_ns;
 };
 
@@ -84,8 +80,8 @@ void transaction_fail(struct producer *p, int error, const char *text);
 
 /* For the producer's files. */
 void transaction_turn(struct producer *p);
-/* True if batches of @pp may be sent. If not, the partition is added soon. */
-bool transaction_has(struct producer *p, struct producer_partition *pp);
+/* A batch of @pp is about to be sent, which adds the partition to the transaction. */
+void transaction_add(struct producer *p, struct producer_partition *pp);
 /* A batch has ended. Locked. */
 void transaction_told(struct producer *p, const struct batch *b);
 void transaction_close(struct producer *p);

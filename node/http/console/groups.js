@@ -77,7 +77,7 @@ async function planReset(offsets, to, value) {
 
 const committed = g => g.offsets.map(p => p.committed).join()
 
-// What a reset or a deletion means for retries and dead letters. A coordinator before 0.6.0 cannot count them.
+// What a reset or a deletion means for retries and dead letters.
 const previewRetries = (id, g, request) => post(`groups/:${id}/offsets/preview`, request)
   .catch(() => ({warnings: hasRetries(g) ? ['retries and dead letters could not be counted, and may deliver records once more'] : []}))
 const hasRetries = g => !!g.dead_topic || !!g.queues?.some(q => q.kind !== SHARE_QUEUE)

@@ -9,7 +9,7 @@ from pathlib import Path
 from generate.source import ROOT, prose, table
 
 UNBOUNDED = 2**63 - 1
-OLD_VERSION = 8  # That of release 0.2.0. Only newer configs name the version that they need.
+OLD_VERSION = 14  # That of the last release. Only newer configs name the version that they need.
 TYPES = {"INT": "integer", "LONG": "integer", "NUMBER": "integer", "DOUBLE": "decimal", "BOOL": "boolean"}
 TYPES |= dict.fromkeys(("NAME", "TEXT", "LEVEL"), "string") | dict.fromkeys(("DIRS", "SEEDS", "LISTENERS"), "list")
 

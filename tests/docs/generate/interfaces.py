@@ -34,8 +34,7 @@ OTHER_ROUTES = {
     "/metrics": "[Metrics](metrics.md) for Prometheus",
     "/metrics/targets": "All nodes, for the [HTTP service discovery](../run/monitoring.md) of Prometheus, with the "
     "labels `__meta_cairn_node_id` and `__meta_cairn_rack`. A target is the node's `http.listen`. If that is "
-    "`0.0.0.0`, the host is that of its first advertised listener. Below cluster version 14, every target has "
-    "that advertised host, and the port of the node that answers",
+    "`0.0.0.0`, the host is that of its first advertised listener",
 }
 # What follows each word in a path of the schema registry, whose table has only ":" there.
 REGISTRY_PARAMETERS = {"versions": "version", "ids": "id", "guids": "guid", "keks": "kek"}

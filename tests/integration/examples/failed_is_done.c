@@ -58,7 +58,7 @@ static void reports_succeed(struct cairn_producer *producer, int64_t first)
     take(first);
     must(fail(producer));
     expect_committed(first + 1);
-    must(cairn_consumer_done(consumer, topic, 0, first)); /* as programs for release 0.6.0 must */
+    must(cairn_consumer_done(consumer, topic, 0, first)); /* it does no harm */
     int rv = cairn_consumer_done(consumer, topic, 0, first);
     assert(rv == CAIRN_ERR_NOT_FOUND);
 

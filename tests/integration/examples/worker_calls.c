@@ -24,7 +24,6 @@ static struct cairn_client *client;
 static struct cairn_worker *worker;
 static struct cairn_error error;
 static atomic_int calls;
-static atomic_int version_warnings;
 static atomic_int job_reports;
 static struct cairn_job *held[JOBS];
 static pthread_t main_thread;
@@ -330,7 +329,6 @@ static void a_missing_topic_is_reported_and_read_later(void)
 static void on_event(void *arg, const struct cairn_event *event)
 {
     (void)arg;
-    version_warnings += event->kind == CAIRN_EVENT_GROUP_TROUBLE && event->code == CAIRN_ERR_VERSION;
     job_reports += event->kind == CAIRN_EVENT_JOB_TROUBLE && strcmp(event->group, "results") == 0 &&
                    strstr(event->text, "topic work partition 0 offset ") != NULL;
 }
@@ -346,14 +344,11 @@ int main(int argc, char **argv)
     threads_send_results();
     a_missing_topic_is_reported_and_read_later();
     a_queue_begins_with_all_jobs_that_it_may_hold();
-    if (version_warnings == 0) {
-        prefetched_jobs_of_a_queue_keep_their_attempts();
-        without_dead_letters_an_invalid_result_keeps_its_attempts();
-        a_job_waits_for_the_missing_topic_of_its_result();
-        a_paused_worker_returns_jobs_and_counts_them();
-        a_program_that_a_handler_starts_can_be_terminated();
-    }
+    prefetched_jobs_of_a_queue_keep_their_attempts();
+    without_dead_letters_an_invalid_result_keeps_its_attempts();
+    a_job_waits_for_the_missing_topic_of_its_result();
+    a_paused_worker_returns_jobs_and_counts_them();
+    a_program_that_a_handler_starts_can_be_terminated();
     expect(cairn_client_close(client), 0);
-    printf("%d workers warned of the version\n", version_warnings);
     return 0;
 }

@@ -131,21 +131,17 @@ static void cluster_status_names_a_full_log(void **state)
     server_stop(&s);
 }
 
-/* Like nodes of the first release, the server lacks the survey and reports no cluster version. */
-static void old_nodes_are_named(void **state)
+static void an_old_node_is_refused(void **state)
 {
     struct server s;
     struct run r;
 
+    world_node_release = "0.7.9";
     server_start(&s, 1, 4);
-    run(&r, &s, CAIRN_CLI " cluster check");
-    expect(&r, 1, "The metadata has no leader"); /* the server reports none */
-    expect(&r, 1, "Node 1 still runs an older program");
-    run(&r, &s, CAIRN_CLI " cluster upgrade");
-    expect(&r, 0, "The cluster uses version 2");
-    run(&r, &s, CAIRN_CLI " cluster upgrade --finalize");
-    expect(&r, 1, "a node runs an older release");
+    run(&r, &s, CAIRN_CLI " topic list --timeout 1s");
     server_stop(&s);
+    world_node_release = "0.10.0";
+    expect(&r, 3, "runs release 0.7.9, and this client needs 0.8.0 or later");
 }
 
 static void lines_go_in_and_come_out(void **state)
@@ -620,7 +616,7 @@ int main(void)
         cmocka_unit_test(lines_lose_nothing),
         cmocka_unit_test(json_comes_back_as_it_went),
         cmocka_unit_test(cluster_status_names_a_full_log),
-        cmocka_unit_test(old_nodes_are_named),
+        cmocka_unit_test(an_old_node_is_refused),
         cmocka_unit_test(a_stopped_consume_names_what_was_read),
         cmocka_unit_test(what_is_missing_is_no_success),
         cmocka_unit_test(a_lag_of_days_is_not_capped),

@@ -433,6 +433,8 @@ static void serve_metadata(struct world *w, struct world_link *l, const struct f
     cairn__native__metadata_request__free_unpacked(q, NULL);
 }
 
+const char *world_node_release = "0.10.0";
+
 static void serve_hello(struct world *w, struct world_link *l, const struct frame_header *h)
 {
     static const uint8_t nil[16];
@@ -441,6 +443,7 @@ static void serve_hello(struct world *w, struct world_link *l, const struct fram
     m.cluster_id.data = (uint8_t *)(uintptr_t)(w->node_unformed[l->node] ? nil : cluster_id);
     m.cluster_id.len = 16;
     m.node = l->node;
+    m.node_version = (char *)(uintptr_t)world_node_release;
     m.is_sick = w->node_sick[l->node];
     m.message_max_bytes = FRAME_MESSAGE_MAX;
     m.payload_max_bytes = 32u << 20;

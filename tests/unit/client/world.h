@@ -157,4 +157,6 @@ uint32_t world_link_node(const struct world_link *link);
 /* Appends a batch of @count records "value-<n>" for consumers. The numbers continue from the last call. */
 void world_append(struct world *w, uint32_t partition, int32_t count, uint8_t codec);
 
+extern const char *world_node_release; /* that the nodes name in their greeting */
+
 #endif
