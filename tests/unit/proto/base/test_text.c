@@ -1,13 +1,16 @@
 /* Text files as Windows and editors save them. */
+#include <assert.h>
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
 #include <stdint.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include <cmocka.h>
 
+#include "proto/base/properties.h"
 #include "proto/base/text.h"
 
 #define BYTES(text) text, sizeof(text) - 1
@@ -77,6 +80,37 @@ static void quotes_and_comments(void **state)
     assert_string_equal(text_unquote(unmatched), "\"x'");
 }
 
+/* @expected NULL: the file is refused. */
+static void assert_property(const char *value, const char *expected)
+{
+    char errmsg[ERRMSG_SIZE];
+    char path[64];
+    struct properties properties;
+    FILE *file = tmpfile();
+
+    assert(file != NULL);
+    assert_true(fprintf(file, "k=%s\n", value) > 0);
+    assert_int_equal(fflush(file), 0);
+    (void)snprintf(path, sizeof path, "/proc/self/fd/%d", fileno(file));
+    assert_int_equal(properties_read(path, &properties, errmsg), expected != NULL ? 0 : ERR_MALFORMED);
+    if (expected != NULL) {
+        assert_string_equal(properties_take(&properties, "k"), expected);
+    }
+    properties_close(&properties);
+    assert_int_equal(fclose(file), 0);
+}
+
+static void properties_are_utf8_with_escapes(void **state)
+{
+    (void)state;
+    assert_property("é\\u0041\\u00e9\\u20AC\\ud83d\\ude00", "éAé€😀");
+    assert_property("\xe9", NULL);
+    assert_property("\\ud83dx", NULL);
+    assert_property("\\ude00", NULL);
+    assert_property("\\u0000", NULL);
+    assert_property("\\u12", NULL);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -84,6 +118,7 @@ int main(void)
         cmocka_unit_test(other_files_are_refused_with_the_cause),
         cmocka_unit_test(an_endless_file_is_refused),
         cmocka_unit_test(quotes_and_comments),
+        cmocka_unit_test(properties_are_utf8_with_escapes),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
