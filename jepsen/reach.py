@@ -5,6 +5,7 @@ import argparse
 import json
 import os
 import random
+import re
 import shutil
 import subprocess
 import threading
@@ -18,7 +19,6 @@ from cluster import FAULTS as CLOCK_PAGE
 from network import CUT, Network, address, alone
 from operations import say
 from operations.clients import Client, Clients
-from upgrade import resignations
 
 KAFKA_TLS = 9093
 NOWHERE = address(200)  # in the run's own network, where no node has it
@@ -26,6 +26,11 @@ AWAY_S, BACK_S = 2, 5
 DAY_S = 86400
 EXPIRES_IN_S = 5
 CLIENT_TIMEOUTS_S = 75  # librdkafka waits 60 s for a connection that has fallen silent
+RESIGNS = re.compile(r"leaders_resigned .*|node_degraded .*why=(?:links_\w+|fenced)")
+
+
+def resignations(node: Node) -> list[str]:
+    return RESIGNS.findall(Path(node.log_path).read_text(errors="replace"))
 
 
 def certificates(cluster: Cluster) -> Path:

@@ -50,6 +50,12 @@ def newest_version():
         return int(re.search(r"#define METADATA_COMMAND_VERSION (\d+)", header.read())[1])
 
 
+def oldest_version():
+    """The cluster version to which this tree's nodes raise an older cluster."""
+    with open(os.path.join(os.path.dirname(__file__), "../../node/fsm/metadata/metadata_upgrade.h")) as header:
+        return int(re.search(r"#define METADATA_OLDEST_VERSION (\d+)", header.read())[1])
+
+
 _claims = []
 
 

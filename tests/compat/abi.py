@@ -63,12 +63,11 @@ def recorded(release):
 
 def differences(release, library):
     """abidiff's report, or an empty text if programs built against the release can use the library."""
-    suppressions = [word for path in release.folder.glob("*.abignore") for word in ("--suppressions", path)]
     with tempfile.TemporaryDirectory() as folder:
         old, new = Path(folder, "old"), Path(folder, "new")
         old.write_text(recorded(release))
         new.write_text(describe(library))
-        command = ["abidiff", "--no-added-syms", "--no-default-suppression", "--leaf-changes-only", *suppressions]
+        command = ["abidiff", "--no-added-syms", "--no-default-suppression", "--leaf-changes-only"]
         done = subprocess.run([*command, old, new], stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
     return f"abidiff exited with {done.returncode}:\n{done.stdout}" if done.returncode else ""
 

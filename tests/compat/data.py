@@ -12,8 +12,10 @@ import time
 import uuid
 from unittest import mock
 
+from cairntest.cluster import oldest_version
 from cluster import check, wait_until
-from session import Session, Step
+from release import LAST_RELEASE
+from session import LIMIT_S, Session, Step
 
 FIRST_PORT = 9700  # Below the ports that other tests choose from. Addresses are part of the data.
 # Fields that describe the running cluster instead of the stored data.
@@ -23,6 +25,7 @@ VOLATILE |= {"catch_up_seconds", "stalled_seconds", "loss_in_seconds"}
 VOLATILE |= {"dead_letter_age_seconds", "dead_letter_loss_in_seconds"}
 VOLATILE |= {"late_ms", "delivered", "index_bytes", "wait_text", "notes", "readiness", "offsets_age_seconds"}
 VOLATILE |= {"lag_records", "source_end", "records_per_s", "bytes_per_s", "time_left_seconds"}
+VOLATILE |= {"stage_ms", "waited_ms", "idle_ms", "loss_in_ms"}
 VOLATILE_OF_NODE = {"address", "leaders", "version", "metadata_leader"}
 
 
@@ -103,20 +106,44 @@ def record(release, build):
     (release.folder / "data.json").write_text(f'{{"written_at": {written_at}, "outputs": {{\n{lines}\n}}}}\n')
 
 
-def verify(release, build):
+def recording_of(release):
     recorded = json.loads((release.folder / "data.json").read_text())
     check(list(recorded["outputs"]) == release.section("read"), "session.txt has changed since it was recorded")
+    return recorded
 
-    def read_everything(session):
-        for line, want in recorded["outputs"].items():
-            session.run(Step(line), lambda have, want=want: not contains(have, want) and f"{have}\n    lacks {want}")
 
+def read_everything(session, recorded):
+    for line, want in recorded["outputs"].items():
+        session.run(Step(line), lambda have, want=want: not contains(have, want) and f"{have}\n    lacks {want}")
+
+
+def verify(release, build):
+    recorded = recording_of(release)
     with opened(release, build, recorded["written_at"]) as session:
-        read_everything(session)
+        read_everything(session, recorded)
         for cluster in session.clusters():
             session.run(Step(f"? cairn cluster upgrade --finalize --bootstrap {cluster.bootstrap()}"))
         session.stop()
         session.run(Step('for node in node*/; do "$CAIRND" fsck "$node" || exit; done'))
         session.begin()
-        read_everything(session)
+        read_everything(session, recorded)
         session.run_section("continue")
+
+
+def verify_unfinalized(release, build):
+    """The first new node raises the cluster to the last release's version, so it serves at once, and can go back."""
+    recorded, last = recording_of(release), LAST_RELEASE.build()
+    with opened(release, last, recorded["written_at"]) as session:
+        session.cairn = build.cairn
+        versions = session.run(Step("? cairn cluster upgrade --json"))
+        check(versions["cluster_version"] < versions["cluster_version_possible"], f"it is finalized: {versions}")
+        for number, programs in (1, build), (1, last), (1, build), (2, build), (3, build):
+            node = session.nodes[number]
+            check(node.term() == 0, f"node {number} did not stop cleanly")
+            session.cairnd = programs.cairnd
+            node.start()
+            session.wait_formed(limit_s=LIMIT_S)
+            session.run(Step(f"? cairn topic describe orders --bootstrap {node.address}"))
+            now = session.run(Step(f"? cairn cluster upgrade --json --bootstrap {node.address}"))
+            check(now["cluster_version"] == oldest_version(), f"after node {number}: {now}")
+        read_everything(session, recorded)

@@ -9,7 +9,6 @@ import time
 from concurrent.futures import ThreadPoolExecutor
 
 import abi
-import recorded_lines
 from cluster import TestFailure, check
 from session import Session, Step
 
@@ -22,10 +21,7 @@ def output_of(*command):
 
 
 def spellings_of(cairn):
-    """Each name of each command, with its options. Before release 0.3.0, --help listed every spelling."""
-    overview = output_of(cairn, "--help")
-    if "cairn help --all" not in overview:
-        return dict.fromkeys(re.findall(r"(?m)^  ([a-z][a-z-]+(?: [a-z-]+)?)(?:  |$)", overview), ())
+    """Each name of each command, with its options."""
     commands = json.loads(output_of(cairn, "help", "--json"))["commands"]
     return {name: c["options"] for c in commands for name in (c["name"], *c["aliases"])}
 
@@ -41,12 +37,16 @@ def unlisted_flags(cairn, command, options):
 
 
 def command_lines(cairn, wanted=None):
-    found = set()
-    for command, options in spellings_of(cairn).items():
-        if wanted and f"command {command}" not in wanted:  # Each one costs a process.
+    """With the wanted lines, it tries their commands, also those that the help does not list."""
+    found, spellings = set(), spellings_of(cairn)
+    commands = [line.removeprefix("command ") for line in wanted if line.startswith("command ")] if wanted else spellings
+    for command in commands:
+        done = subprocess.run([cairn, *command.split(), "--help"], capture_output=True, text=True, check=False)
+        names = [name for name in spellings if f"Usage: cairn {name} [" in done.stdout]
+        if done.returncode != 0 or not names:
             continue
         found.add(f"command {command}")
-        text = output_of(cairn, *command.split(), "--help")
+        text, options = done.stdout, spellings[names[0]]
         listed = re.findall(r"(?m)^  (?:(-\w), |    )(--[\w-]+)( \S)?", text)
         for short, long, value in [*listed, *unlisted_flags(cairn, command, options)]:
             found.add(f"flag {command} {long}")
@@ -131,12 +131,17 @@ def record(release, build):
         runs = list(pool.map(lambda _: record_once(release, build), range(RECORDINGS)))
     kept = {line: set.intersection(*(run[line] for run in runs)) for line in runs[0]}
     steps = {"programs": static_lines(build), **kept}
-    recorded_lines.record(release.commit, {step: {line.strip() for line in lines} for step, lines in steps.items()})
+    rows = ["# Recorded by tests/compat/run record. Do not edit: what is removed on purpose belongs in removed.txt."]
+    for step, lines in steps.items():
+        if lines:
+            rows += [step, *sorted({"\t" + line.strip() for line in lines})]
+    (release.folder / "interface.txt").write_text("".join(row + "\n" for row in rows))
 
 
-def conflicts_of(release):
+def read(release, name):
+    """The indented lines of a fixture, by the step above them."""
     groups = {}
-    for line in release.lines("conflicts.txt"):
+    for line in release.lines(name):
         if line.startswith("\t"):
             groups[next(reversed(groups))].add(line.strip())
         else:
@@ -145,14 +150,14 @@ def conflicts_of(release):
 
 
 class Recorded:
-    """A release's lines, by the step that gives them, without those that a later release has taken back."""
+    """A release's lines, by the step that gives them, without those that were removed on purpose."""
 
     def __init__(self, release):
-        self.release, self.lines = release, recorded_lines.read()[release.commit]
+        self.release, self.lines = release, read(release, "interface.txt")
         unused = set(self.lines) - {"programs"} - {step.line for step in steps_of(release)}
         check(not unused, f"session.txt has changed since it was recorded: {unused}")
-        for heading, lines in conflicts_of(release).items():
-            check(lines <= self.lines[heading], f"conflicts.txt has lines that were not recorded below {heading}")
+        for heading, lines in read(release, "removed.txt").items():
+            check(lines <= self.lines[heading], f"removed.txt has lines that were not recorded below {heading}")
             self.lines[heading] -= lines
 
     def missing(self, heading, found):
@@ -171,7 +176,6 @@ def lacking_in_one_run(release, build, cairn, wanted):
         return problem
 
     with Session(release, build, cairn) as session:
-        session.config.update(release.settings("config after upgrading"))
         session.begin()
         for step in steps_of(release):
             if step.repeats:

@@ -12,7 +12,7 @@ from collections import defaultdict
 from pathlib import Path
 from typing import NamedTuple
 
-import recorded_lines
+import interface
 import results
 from cairntest import check
 from release import HERE, ROOT, Build, Release
@@ -71,7 +71,7 @@ def renumber(source: Path) -> None:
 
 def hide_new_commands(source: Path, release: Release) -> None:
     """These tests try each command that the program or the API lists, but know only those of their release."""
-    lines = recorded_lines.read()[release.commit]["programs"]
+    lines = interface.read(release, "interface.txt")["programs"]
     names = sorted(line.removeprefix("command ") for line in lines if line.startswith("command "))
     path, loop = source / "tests/integration/command.py", 'for c in table["commands"] if '
     path.write_text(path.read_text().replace(loop, f'{loop}c["name"] in {names} and '))

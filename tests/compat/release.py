@@ -51,14 +51,10 @@ class Release:
             fcntl.flock(lock, fcntl.LOCK_EX)
             archive = subprocess.check_output(["git", "-C", ROOT, "archive", self.commit])
             subprocess.run(["tar", "-x", "-C", source], input=archive, check=True)
-            ccache = (
-                "-DCAIRN_CCACHE=ON",
-                "-DCMAKE_C_COMPILER_LAUNCHER=ccache",
-            )  # The second is for releases before 0.4.0.
             configure = ["cmake", "--preset=release", "-B", folder, "--log-level=ERROR", "--no-warn-unused-cli"]
             configure += WITH_NEWER_COMPILER
             if not (folder / "build.ninja").exists():
-                subprocess.run([*configure, *ccache, *options], cwd=source, check=True)
+                subprocess.run([*configure, "-DCAIRN_CCACHE=ON", *options], cwd=source, check=True)
             subprocess.run(["ninja", "-C", folder, "--quiet", *targets], check=True)
         return folder
 
@@ -69,3 +65,4 @@ class Release:
 
 
 RELEASES = {path.name: Release(path.name) for path in sorted((HERE / "releases").iterdir())}
+LAST_RELEASE = RELEASES["a0185dcd"]  # Of the others, only the data is checked.

@@ -78,7 +78,6 @@ def record(release: Release, build: Build) -> None:
 def verify(release: Release, build: Build) -> None:
     problems = []
     with Session(release, build) as session:
-        session.variables |= release.settings("flags after upgrading")
         session.begin()
         for line, wanted in steps_of(release):
             result, errors = run_step(session, line[2:]) if line.startswith("$ ") else (wanted, "")

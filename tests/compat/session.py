@@ -299,23 +299,8 @@ class Session(Cluster):
             answer = door.ask("share_acknowledge", 2, **who, share_session_epoch=epoch, acknowledgement_batches=batch)
         return len(answer.errors()), "", str(answer)
 
-    def do_lock(self, group, topic):
-        """Uses stored locks, as libcairn does, in a share group that is ordered by partition. A member rejects the
-        first record and crashes with the second, which another member then holds until its node stops."""
-        where = {"group": group, "topic_id": self.topic_id(topic), "stored_locks": 1}
-
-        def try_to_take(member):
-            for node in self.running():
-                connection = wire.Native(node)
-                taken = connection.ask("queue_fetch", **where, member=member, max_records=1, max_wait_ms=1000, acks=[])
-                if taken.all("attempts"):
-                    check(taken.all("lock"), f"the lock is not stored: {taken}")
-                    return connection
-                connection.close()
-            return None
-
-        def take(member):
-            return wait_until(f"the share group {group} gets a record", lambda: try_to_take(member), LIMIT_S)
+    def join_and_leave(self, group, topic):
+        """Makes the coordinator store a share group."""
 
         def sends_heartbeat(node, epoch):
             with wire.Kafka(node) as connection:
@@ -326,11 +311,42 @@ class Session(Cluster):
             return any(sends_heartbeat(node, 0) and sends_heartbeat(node, -1) for node in self.running())
 
         wait_until(f"the coordinator stores the share group {group}", joins_and_leaves, LIMIT_S)
-        with take("rejecting") as connection:
+
+    def take(self, **who):
+        """Takes one record with a stored lock, as libcairn does. Returns the open connection and the response."""
+
+        def try_to_take():
+            for node in self.running():
+                connection = wire.Native(node)
+                taken = connection.ask("queue_fetch", **who, max_records=1, max_wait_ms=1000, acks=[])
+                if taken.all("attempts"):
+                    check(taken.all("lock"), f"the lock is not stored: {taken}")
+                    return connection, taken
+                connection.close()
+            return None
+
+        return wait_until(f"the share group {who['group']} gets a record", try_to_take, LIMIT_S)
+
+    def do_lock(self, group, topic):
+        """Uses a share group that is ordered by partition. A member rejects the first record and crashes with the
+        second, which another member then holds until its node stops."""
+        where = {"group": group, "topic_id": self.topic_id(topic), "stored_locks": 1}
+        self.join_and_leave(group, topic)
+        with self.take(**where, member="rejecting")[0] as connection:
             answer = connection.ask("queue_fetch", **where, member="rejecting", acks={"offset": 0, "type": REJECT})
             check(not answer.all("error", "ack_error"), f"the record cannot be rejected: {answer}")
-        take("crashing").close()
-        self.lock_holders.append(take("holding"))
+        self.take(**where, member="crashing")[0].close()
+        self.lock_holders.append(self.take(**where, member="holding")[0])
+
+    def do_attempt(self, group, topic, number):
+        """A worker gets the record at offset 1 for the attempt with this number, and fails."""
+        who = {"group": group, "topic_id": self.topic_id(topic), "stored_locks": 1, "member": "failing"}
+        self.join_and_leave(group, topic)
+        connection, taken = self.take(**who)
+        with connection:
+            check(taken.all("attempts") == [bytes([int(number)])], f"it is not attempt {number}: {taken}")
+            answer = connection.ask("queue_fetch", **who, acks={"offset": 1, "type": RELEASE})
+            check(not answer.all("error", "ack_error"), f"the record cannot be released: {answer}")
 
     def data_folders(self):
         return [Path(node.data_dir) for cluster in self.clusters() for node in cluster.nodes.values()] + sorted(

@@ -21,13 +21,10 @@ import abi
 import expected
 import interface
 import previous
-import recorded_lines
 import scripts
 from cluster import TestFailure
-from release import RELEASES, ROOT, Build
+from release import LAST_RELEASE, ROOT, Build
 from session import Session, Step
-
-RELEASE = RELEASES["a24dc40"]
 
 
 class Breaks(unittest.TestCase):
@@ -59,25 +56,25 @@ class Breaks(unittest.TestCase):
         subprocess.run(
             ["cc", "-g", "-shared", "-fPIC", "-fvisibility=hidden", *paths, *sources, "-o", library], check=True
         )
-        report = abi.differences(RELEASE, library)
-        released = structs & set(re.findall(r"<class-decl name='(\w+)'", abi.recorded(RELEASE)))
+        report = abi.differences(LAST_RELEASE, library)
+        released = structs & set(re.findall(r"<class-decl name='(\w+)'", abi.recorded(LAST_RELEASE)))
         self.assertLessEqual({"cairn_message", "cairn_record", "cairn_topic_info", "cairn_node_info"}, released)
         self.assertEqual(set(re.findall(r"'struct (\w+)'.* changed:\n +type size changed", report)), released)
 
     def test_a_constant_changes(self):
         self.build.headers = self.changed(self.build.headers, b"CAIRN_ERR_TIMEOUT = ", b"CAIRN_ERR_TIMEOUT = 1000 + ")
         with self.assertRaisesRegex(TestFailure, "constant CAIRN_ERR_TIMEOUT"):
-            interface.verify(RELEASE, self.build)
+            interface.verify(LAST_RELEASE, self.build)
 
     def test_a_flag_is_renamed(self):
         self.build.cairn = self.changed(self.build.cairn, b"if-missing\0", b"if-lacking\0")
         with self.assertRaisesRegex(TestFailure, "flag topic create --if-missing"):
-            interface.verify(RELEASE, self.build)
+            interface.verify(LAST_RELEASE, self.build)
 
     def test_a_metric_is_renamed(self):
         self.build.cairnd = self.changed(self.build.cairnd, b"process_cpu_seconds_total", b"process_cpu_elapsed_total")
-        wanted = interface.Recorded(RELEASE)
-        with Session(RELEASE, self.build) as session:
+        wanted = interface.Recorded(LAST_RELEASE)
+        with Session(LAST_RELEASE, self.build) as session:
             session.begin()
             step = Step("? metrics /metrics")
             problem = wanted.missing(step.line, interface.lines_of(step, session.run(step)))
@@ -86,33 +83,13 @@ class Breaks(unittest.TestCase):
 
     def test_a_question_is_noticed(self):
         step = "cairn topic delete lines --json | field deleted"
-        recorded = dict(scripts.steps_of(RELEASE))["$ " + step]
-        with Session(RELEASE, self.build) as session:
+        recorded = dict(scripts.steps_of(LAST_RELEASE))["$ " + step]
+        with Session(LAST_RELEASE, self.build) as session:
             session.begin()
             session.run(Step("cairn topic create lines -p 1 && echo 'confirm = true' >careful"))
             asking = scripts.run_step(session, "CAIRN_PROFILE=./careful " + step)[0]
             self.assertEqual(asking, ["    [asks]", "    [status 1]"])
             self.assertEqual(scripts.run_step(session, step)[0], recorded)
-
-
-class RecordedLines(unittest.TestCase):
-    def setUp(self):
-        self.file = Path(self.enterContext(tempfile.TemporaryDirectory()), "interface.txt")
-
-    def test_recording_leaves_other_releases_alone(self):
-        releases = {"a": {"step": {"stays", "returns", "goes"}}, "b": {"step": {"stays"}, "other": {"goes"}}}
-        recorded_lines.write(releases, self.file)
-        for name, steps in ("c", {"step": {"stays", "returns", "new"}}), ("b", {"step": {"goes"}}):
-            recorded_lines.record(name, steps, self.file)
-            releases[name] = steps
-            self.assertEqual(recorded_lines.read(self.file), releases)
-        self.assertIn("\treturns\t+a -b +c\n", self.file.read_text())
-
-    def test_the_file_is_as_recorded_and_has_every_release(self):
-        releases = recorded_lines.read()
-        self.assertEqual(releases.keys(), RELEASES.keys())
-        recorded_lines.write(releases, self.file)
-        self.assertTrue(self.file.read_text() == recorded_lines.FILE.read_text(), "interface.txt was edited")
 
 
 class Exceptions(unittest.TestCase):

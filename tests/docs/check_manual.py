@@ -144,11 +144,10 @@ def reference(manual):
         yield from (f"{page} has no heading for {key}" for key in keys if key not in headings)
     rows = re.findall(r"^\| `(\w+)` .* \| (\w+) \| (.*) \|$", (SITE / "reference/metrics.md").read_text(), re.M)
     facts = {(name, fact) for name, kind, labels in rows for fact in (kind, *labels.split(", "))}
-    released = r"^\t(\w+) (?:label )?((?<=label )(?!le\t)\w+|counter|gauge|histogram)\t"
-    withdrawn = {("cairn_consumer_groups", "shard")}  # See conflicts.txt of the first release.
-    for name, fact in set(names(released, "tests/compat/interface.txt")) - withdrawn:
-        if name.startswith("cairn_consumer_group_"):  # The release notes of 0.9.0 withdraw these.
-            continue
+    released = r"^\t(\w+) (?:label )?((?<=label )(?!le$)\w+|counter|gauge|histogram)$"
+    removed = "".join(path.read_text() for path in ROOT.glob("tests/compat/releases/*/removed.txt"))
+    recorded = set(names(released, "tests/compat/releases/*/interface.txt"))
+    for name, fact in recorded - set(re.findall(released, removed, re.M)):
         if (re.sub("_(bucket|sum|count)$", "", name), fact) not in facts and (name, fact) not in facts:
             yield f"reference/metrics.md: {name} lacks the type or label {fact}"
 

@@ -1,14 +1,12 @@
 #!/usr/bin/env python3
 """Clusters of more than 16 real nodes on this machine.
 
-many_nodes.py              32 nodes in three racks under load: a kill, groups, a rebalance, a backup and its restore
-many_nodes.py --old BUILD  16 nodes of an earlier release are upgraded and finalized, and a 17th joins
+32 nodes in three racks under load: a kill, groups, a rebalance, a backup and its restore.
 """
 
 import argparse
 import os
 import pathlib
-import subprocess
 import tempfile
 
 from cluster import Checker, Cluster, check, say, tell, wait_until
@@ -111,41 +109,11 @@ def thirty_two(env):
         say("a cluster with 16 coordinators has the offsets of one with 64")
 
 
-def seventeenth(env, old):
-    with cluster_in_racks(os.path.join(old, "node", "cairnd"), 16) as cluster:
-        cluster.start()
-        cluster.wait_formed(limit_s=LIMIT_S)
-        cluster.create_topic("t", 16, limit_s=LIMIT_S)
-        cairn = Cairn(env, cluster)
-        cairn.write("t", [("key", "before")])
-        cluster.cairnd = env.cairnd
-        for node in cluster.nodes.values():
-            node.term()
-            node.start()
-            cluster.wait_formed(limit_s=LIMIT_S)
-        newest = cluster.add_node()
-        newest.start()
-        wait_until("node 17 is told to finalize", lambda: "upgrade --finalize" in newest.log(), LIMIT_S)
-        newest.kill()
-        wait_until("finalized", lambda: cairn.run("cluster", "upgrade", "--finalize", "--yes").returncode == 0, LIMIT_S)
-        newest.start()
-        cluster.wait_formed(17, LIMIT_S)
-        command = [os.path.join(old, "client", "cairn"), "consume", "--topic", "t", "--from", "earliest", "-n", "1"]
-        read = subprocess.check_output([*command, "--bootstrap", newest.address], text=True, timeout=LIMIT_S)
-        check("before" in read, f"the old cairn command reads {read!r}")
-        say("17 nodes are up")
-
-
 def main():
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--new", default=pathlib.Path(__file__).parents[2] / "build" / "release", metavar="BUILD")
-    parser.add_argument("--old", metavar="BUILD")
     args = parser.parse_args()
-    env = Environment(os.path.abspath(args.new), 0)
-    if args.old:
-        seventeenth(env, os.path.abspath(args.old))
-    else:
-        thirty_two(env)
+    thirty_two(Environment(os.path.abspath(args.new), 0))
 
 
 if __name__ == "__main__":

@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
-"""Upgrades a running cluster from an older build, node by node, and back: upgrade.py --old BUILD [--new BUILD]
+"""Upgrades a running cluster from the last release, node by node, and back: upgrade.py --old BUILD [--new BUILD]
 
-BUILD is a build directory, such as build/release of an earlier release. The steps are those of deploy/site/run/operate.md,
+BUILD is a build directory, such as build/release of that release. The steps are those of deploy/site/run/operate.md,
 with the new cairn command. A load that checks itself runs all the time. Nothing that was acknowledged may be lost,
 whichever programs run beside each other."""
 import argparse
@@ -9,24 +9,15 @@ import json
 import os
 import subprocess
 import sys
-import time
 
 sys.path.insert(0, os.path.dirname(os.path.abspath(__file__)))
 
 from cluster import Cluster, TestFailure, check, newest_version, say, wait_until  # noqa: E402
-from locksmith import Locksmith, expose, own_network  # noqa: E402
 from members import Keeper, ends  # noqa: E402
 
 ROLLING_RESTART = os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "..", "deploy", "rolling-restart")
 NEWEST_VERSION = newest_version()
-FIRST_VERSION = 2  # the cluster version of the first release: no retention, and no native call to alter a topic
-OLD_RECORDS = 1000  # a month old
 RECORDS = 2000  # acknowledged between two restarts
-# Commands that must wait for this cluster version, and then work.
-NEWER = [(6, "config set heal.enable=false"), (6, "node decommission 1 --cancel"), (7, "group retries upgraded on"),
-         (7, "topic create charges --once-by key --window 1h"),
-         (8, "config set group.upgraded.share.adaptive.delivery.enable=false"),
-         (10, "apply --dry-run " + os.path.join(os.path.dirname(os.path.abspath(__file__)), "role_rule.yaml"))]
 
 
 def program(build, *path):
@@ -70,23 +61,6 @@ def check_names_old_nodes(o, old_nodes):
     wait_until("cluster check names the nodes %s as old" % sorted(old_nodes), named, 60, 0.2)
 
 
-def write_old_records(o, topic):
-    o.cluster.create_topic(topic, 2)
-    line = json.dumps({"value": "v", "timestamp_ms": int(time.time() - 30 * 86400) * 1000}) + "\n"
-    subprocess.run(o.words("produce --json --topic " + topic), input=line * OLD_RECORDS, text=True, check=True)
-
-
-def finalize_keeps_old_records(o):
-    """The topic ledger has records that the default retention would delete."""
-    expired = {t["topic"]: t["expired_records"] for t in o.json("cluster upgrade --finalize --dry-run")["topics"]}
-    check(expired.pop("ledger") == OLD_RECORDS and not any(expired.values()), "the dry run lists: %s" % expired)
-    told = o.run("cluster upgrade --finalize", 2, "confirm with --yes")
-    say(told)
-    check(o.json("cluster upgrade")["cluster_version"] == FIRST_VERSION, "finalized without consent")
-    (keep,) = [line for line in told.splitlines() if "cairn topic alter TOPIC" in line]
-    o.run(keep.replace("cairn", "", 1).replace("TOPIC", "ledger"))
-
-
 def all_judge_alike(o, name, nodes):
     """Each of the nodes is given commands, good and bad ones. Then all must have the same topics and configs."""
     def through(node, line, status=0):
@@ -97,31 +71,21 @@ def all_judge_alike(o, name, nodes):
     def view(node, topic):
         t = json.loads(through(node, "topic describe " + topic))
         return t["id"], t["configs"], [p["replicas"] for p in t["partitions"]]
-    version = o.json("cluster upgrade")["cluster_version"]
     for node in nodes:
         topic = "%s-%d" % (name, node.id)
         through(node, "topic create %s --partitions 1 --config cleanup.policy=compact" % topic)
         through(node, "topic alter %s --config retention.ms=5000000" % topic)
         through(node, "topic alter %s --config retention.ms=soon" % topic, 1)
-        for since, line in NEWER:
-            if since > version:
-                through(node, line, 1)
         check(all(view(other, topic) == view(node, topic) for other in o.cluster.running()),
               "nodes disagree about " + topic)
 
 
-def run(old, new, env, open_ports):
-    check(not open_ports or own_network(), "--open-ports needs a network namespace")
+def run(old, new, env):
     with Cluster(old) as cluster:
-        for node in cluster.nodes.values() if open_ports else ():
-            expose(node)
         o = Keeper(env, cluster)
         old_version = o.json("cluster upgrade")["cluster_version"]
         old_nodes = set(cluster.nodes)
         o.run("cluster check --errors-only")
-        if old_version == FIRST_VERSION:
-            check_names_old_nodes(o, old_nodes)
-            write_old_records(o, "ledger")
         for turn, (name, cairnd) in enumerate((("new", new), ("old", old), ("new", new))):
             say("every node becomes the %s program" % name)
             for node in cluster.nodes.values():
@@ -131,31 +95,15 @@ def run(old, new, env, open_ports):
                     check_names_old_nodes(o, old_nodes)
                     o.run("cluster upgrade --finalize --yes", 1, "older release")
                 check(o.json("cluster upgrade")["cluster_version"] == old_version, "the cluster version has changed")
-                asked = [n for n in cluster.running() if old_version > FIRST_VERSION or n.id not in old_nodes]
-                all_judge_alike(o, "turn%d-step%d" % (turn, node.id), asked)
-        if old_version == FIRST_VERSION:
-            finalize_keeps_old_records(o)
+                all_judge_alike(o, "turn%d-step%d" % (turn, node.id), cluster.running())
         say(o.run("cluster upgrade --finalize").strip())
         check(o.json("cluster upgrade")["cluster_version"] == NEWEST_VERSION, "the upgrade is not finalized")
-        for _, line in NEWER:
-            o.run(line)
         for node in cluster.nodes.values():
             restart(o, node, new)
-        if open_ports:
-            smith = Locksmith(env.build_dir, cluster)
-            smith.until("cluster check", "do not require both TLS and authentication", "plain")
-            smith.encrypt("accepted")
-            smith.run("cluster cert --dir certs --node 4=127.0.0.1")
-            cluster.config["tls.dir"] = "certs/node-4"
         o.add_nodes(1)
-        cluster.config.pop("tls.dir", None)
         o.run("node decommission 1 --yes --wait")
         ends(cluster.nodes[1], "was removed")
-        if open_ports:
-            o.run("config set peers.tls=off")  # otherwise the older program below is cut off, and never learns why
         o.finish()
-        if old_version == FIRST_VERSION:
-            check(len(o.run("consume --topic ledger").splitlines()) == OLD_RECORDS, "old records are gone")
         cluster.check_logs()
         cluster.nodes[2].term()
         cluster.cairnd = old
@@ -173,12 +121,10 @@ def main():
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--old", required=True, metavar="BUILD")
     parser.add_argument("--new", default="build/release", metavar="BUILD")
-    parser.add_argument("--open-ports", action="store_true",
-                        help="for a build from before TLS: its ports are on the network, and get TLS after the upgrade")
     args = parser.parse_args()
     try:
         env = argparse.Namespace(build_dir=os.path.abspath(args.new), checker=program(args.new, "tests", "integration", "checker"))
-        run(program(args.old, "node", "cairnd"), program(args.new, "node", "cairnd"), env, args.open_ports)
+        run(program(args.old, "node", "cairnd"), program(args.new, "node", "cairnd"), env)
     except TestFailure as e:
         print("FAILED: %s" % e, flush=True)
         return 1

@@ -30,9 +30,8 @@ from block_log import FILES, MKFS, Recorder, build_image, choose_cuts, copy, rea
 from cairntest import ALARMS, check, say
 from crash_node import DIRS, History, Image, Node
 from crash_scenarios import SCENARIOS
-from release import RELEASES
+from release import LAST_RELEASE
 
-PREVIOUS_RELEASE = "ca4e2198"
 MOUNTS = [Path(folder).parent for folder in DIRS]
 
 
@@ -128,7 +127,7 @@ def main():
         return vm.SKIPPED
     programs = {"cairnd": options.build_dir / "node/cairnd"}
     if options.scenario == "upgrade":
-        programs["previous"] = (options.previous or RELEASES[PREVIOUS_RELEASE].build().folder) / "node/cairnd"
+        programs["previous"] = (options.previous or LAST_RELEASE.build().folder) / "node/cairnd"
     if options.scenario == "control":
         programs["jepsen_preload.so"] = options.build_dir / "jepsen/jepsen_preload.so"
     vm.run("mount", "-t", "tmpfs", "files", FILES.parent)  # only in this namespace
