@@ -31,7 +31,7 @@ int hello_decode(const uint8_t *data, size_t size, struct hello *out) MUST_USE;
 struct ping {
     int64_t wall_ms;
     struct log_progress progress; /* only in pings of the urgent lane */
-    /* The rest is zero if an older program has sent it. See PeerClock in cluster.proto. */
+    /* The rest is zero in a keepalive. See PeerClock in cluster.proto. */
     uint64_t ticks;
     uint64_t data_bytes;
     bool data_paused;

@@ -1,8 +1,8 @@
 /* Tells the peers that this node still works while a long turn keeps it from sending and answering pings.
  *
  * A keepalive repeats the last pong of an incoming urgent link. Nothing else is sent in that direction, so it waits
- * behind no other message. It answers no new ping, so it confirms no leadership; older programs take it for a
- * duplicate. It is sent only when the loop completes a step of work, so a loop that hangs still falls silent (I5). */
+ * behind no other message. It answers no new ping, so it confirms no leadership. It is sent only when the loop
+ * completes a step of work, so a loop that hangs still falls silent (I5). */
 #include <stdlib.h>
 
 #include "proto/base/mutant.h"

@@ -9,12 +9,12 @@
 #define PROGRESS_LOGS_MAX 16
 
 struct log_progress {
-    uint32_t n;                          /* one log for each shard; 0: not known, as with an older program */
+    uint32_t n;                          /* one log for each shard; 0: not known */
     uint64_t ids[PROGRESS_LOGS_MAX];     /* a log gets a new id when it gives up all its replicas */
     uint64_t flushes[PROGRESS_LOGS_MAX]; /* the number of a durable flush */
 };
 
-#define START_HISTORY_MAX 6 /* older programs accept hellos of at most HELLO_MESSAGE_MAX bytes */
+#define START_HISTORY_MAX 6 /* a hello has at most HELLO_MESSAGE_MAX bytes */
 
 struct past_start {
     uint64_t tag;

@@ -41,7 +41,7 @@ static bool is_paused(const struct ping *pong)
     return pong->data_paused && !MUTANT(PAUSED_LANE_IS_STUCK);
 }
 
-/* A PEER_RAFT frame without a correlation and a payload has no effect, also on older programs. */
+/* A PEER_RAFT frame without a correlation and a payload has no effect. */
 static void pad(struct link *link, uint64_t bytes)
 {
     static const uint8_t zeros[PADDING_BYTES];
@@ -321,7 +321,7 @@ void quality_answered(struct peer *peer, const struct ping *pong)
 
     q->was_answered = true;
     if (pong->ticks == 0) {
-        return; /* a keepalive, or an older program */
+        return; /* a keepalive */
     }
     uint32_t ticks = (uint32_t)MIN(pong->ticks - q->pong_ticks, q->credit_ticks); /* in which both nodes ran */
 

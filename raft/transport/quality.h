@@ -26,7 +26,7 @@ struct transport_report {
     uint64_t access_index;
 };
 void transport_set_report(struct transport *t, const struct transport_report *report);
-/* NULL: none has come lately, or @node runs an older program. Valid until the end of the turn. */
+/* NULL: none has come lately. Valid until the end of the turn. */
 const struct transport_report *transport_peer_report(const struct transport *t, uint32_t node);
 
 enum transport_probe {

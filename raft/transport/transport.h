@@ -41,11 +41,11 @@ struct transport_identity {
     struct uuid cluster_id; /* nil: not part of a cluster yet */
     uint64_t boot;          /* counts the starts on this disk */
     uint64_t metadata_replica; /* its replica id in the metadata group; 0: none yet */
-    struct uuid start; /* tells starts with the same counter apart (hello.h); nil: an older program. Not for @self */
+    struct uuid start; /* tells starts with the same counter apart (hello.h); nil: not known. Not for @self */
     bool dialled;      /* it answered where this node dialled it; else anybody may have said all this */
     char peer_address[ENV_ADDRESS_MAX];
     struct log_progress recovered; /* what this start found on the disk */
-    uint64_t start_tag;            /* names this start in later histories; 0: an older program */
+    uint64_t start_tag;            /* names this start in later histories; 0: not known */
     struct start_history history;
 };
 

@@ -21,7 +21,6 @@ def main():
     tables = configs.read_tables()
     pages = {
         "cluster-configs.md": configs.cluster_configs(tables["cluster"]),
-        "cluster-versions.md": configs.cluster_versions(tables["gate"]),
         "http-api.md": interfaces.http_api(),
         "kafka-apis.md": interfaces.kafka_apis(),
         "limits.md": limits.page(),

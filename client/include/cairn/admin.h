@@ -171,7 +171,7 @@ struct cairn_upgrade_topic {
 struct cairn_upgrade_preview {
     uint32_t cluster_version;
     uint32_t cluster_version_possible;
-    bool known; /* false: records might be deleted, and some nodes are too old to count them */
+    bool known; /* always true */
     const struct cairn_upgrade_topic *topics;
     size_t topic_count;
 };
@@ -331,10 +331,11 @@ CAIRN_API int cairn_admin_drain_node(struct cairn_client *client, uint32_t node,
 /* Finishes an upgrade. Call this when all nodes run the newer program. The cluster then uses everything that the
  * newer program can do, and no node can go back to the older program. @version (may be NULL) becomes the cluster's
  * version. If that was the newest already, nothing changes. Errors: CAIRN_ERR_VERSION (a node still runs an older
- * program; the text names it), CAIRN_ERR_REFUSED (records would be deleted: see cairn_admin_preview_upgrade()). */
+ * program; the text names it), CAIRN_ERR_REFUSED (see cairn_admin_preview_upgrade()). */
 CAIRN_API int cairn_admin_finalize_upgrade(struct cairn_client *client, uint32_t timeout_ms, uint32_t *version,
                                            struct cairn_error *error);
-/* Tells which records would be deleted after cairn_admin_finalize_upgrade(), and changes nothing. */
+/* Tells the versions before and after cairn_admin_finalize_upgrade(), and changes nothing. Only nodes of release 0.8.0
+ * can list topics that would lose records, and then refuse to finalize. Later ones lose none by finalizing. */
 CAIRN_API int cairn_admin_preview_upgrade(struct cairn_client *client, uint32_t timeout_ms,
                                           struct cairn_upgrade_preview **preview, struct cairn_error *error);
 CAIRN_API void cairn_upgrade_preview_free(struct cairn_upgrade_preview *preview); /* NULL is allowed */

@@ -1,4 +1,4 @@
-"""The pages of node, cluster and topic configs, and of cluster versions."""
+"""The pages of node, cluster and topic configs."""
 
 import json
 import re
@@ -6,10 +6,9 @@ import subprocess
 import tempfile
 from pathlib import Path
 
-from generate.source import ROOT, prose, table
+from generate.source import ROOT, prose
 
 UNBOUNDED = 2**63 - 1
-OLD_VERSION = 14  # That of the last release. Only newer configs name the version that they need.
 TYPES = {"INT": "integer", "LONG": "integer", "NUMBER": "integer", "DOUBLE": "decimal", "BOOL": "boolean"}
 TYPES |= dict.fromkeys(("NAME", "TEXT", "LEVEL"), "string") | dict.fromkeys(("DIRS", "SEEDS", "LISTENERS"), "list")
 
@@ -18,6 +17,7 @@ PRINT_TABLES = r"""
 #include <stdint.h>
 #include <stdio.h>
 #include "node/fsm/cluster_features.h"
+#include "node/fsm/metadata/metadata_upgrade.h"
 #include "node/fsm/once/once_rule.h"
 #include "node/fsm/schedule/schedule_rules.h"
 #include "proto/base/entry.h"
@@ -25,11 +25,9 @@ PRINT_TABLES = r"""
 static const char *or_empty(const char *text) { return text == NULL ? "" : text; }
 #define ROW(table, key, type, value, min, max, words, since, more, help) \
     printf("[\"" table "\", %%s, \"%%s\", %%s, %%lld, %%lld, \"%%s\", %%d, \"%%s\", [%%s]]\n", #key, #type, #value, \
-           (long long)(min), (long long)(max), or_empty(words), since, more, #help);
+           (long long)(min), (long long)(max), or_empty(words), \
+           (since) > METADATA_OLDEST_VERSION ? (since) : 0, more, #help);
 int main(void) {
-#define X(NAME, version, description) printf("[\"gate\", %%d, [%%s]]\n", version, #description);
-#include "node/fsm/cluster_features.def"
-#undef X
 #define X(key, type, value, min, max, words, since, broker_key, target, loss, help) \
     ROW("topic", key, type, value, min, max, words, since, #target, help)
 #include "proto/base/topic_config.def"
@@ -88,7 +86,7 @@ def table_entry(row, meaning, more=""):
     else:
         allowed = {"BOOLEAN": "`true`, `false`", "LIST": "a comma-separated list", "STRING": "text"}[kind]
     shown = {"": "not set", str(UNBOUNDED): "no limit"}.get(default, f"`{default}`")
-    if since > OLD_VERSION:
+    if since:  # Only versions after that of the last release.
         more = f"**Since cluster version:** {since}. {more}"
     return entry(key, kind, shown, allowed, meaning, more)
 
@@ -149,14 +147,3 @@ def node_configs():
         more += f"**Example:** `{example}`" if setting.startswith("#") else ""
         yield entry(key, kinds.pop(key), default if " " in default else f"`{default}`", allowed, meaning, more)
     assert not kinds, f"deploy/cairnd.conf lacks {list(kinds)}"
-
-
-def cluster_versions(rows):
-    yield "# Cluster versions"
-    yield (
-        "A feature becomes available when the cluster's version reaches the number below. A new cluster starts with\n"
-        "the newest version. An existing cluster gets it when you finalize an upgrade with\n"
-        "[`cairn cluster upgrade`](commands.md#cairn-cluster-upgrade), which also shows the version."
-    )
-    newest_first = sorted(rows, key=lambda row: -row[0])
-    yield table(["version", "what it enables"], [[version, prose(text)] for version, text in newest_first])
