@@ -39,7 +39,9 @@ def unlisted_flags(cairn, command, options):
 def command_lines(cairn, wanted=None):
     """With the wanted lines, it tries their commands, also those that the help does not list."""
     found, spellings = set(), spellings_of(cairn)
-    commands = [line.removeprefix("command ") for line in wanted if line.startswith("command ")] if wanted else spellings
+    commands = (
+        [line.removeprefix("command ") for line in wanted if line.startswith("command ")] if wanted else spellings
+    )
     for command in commands:
         done = subprocess.run([cairn, *command.split(), "--help"], capture_output=True, text=True, check=False)
         names = [name for name in spellings if f"Usage: cairn {name} [" in done.stdout]

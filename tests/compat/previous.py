@@ -7,6 +7,7 @@ import hashlib
 import os
 import re
 import shutil
+import subprocess
 import time
 from collections import defaultdict
 from pathlib import Path
@@ -52,6 +53,12 @@ def parse(lines: list[str]) -> list[Entry]:
         check(bool(entry.text) != (entry.place == WHOLE), f"exceptions.txt: a text belongs with a place: {entry}")
         entries.append(entry)
     return entries
+
+
+def follow_release_notes(source: Path, release: Release) -> None:
+    """Changes the exported tests as users have to change their scripts."""
+    command = ["git", "apply", "--allow-empty", f"--directory={source.relative_to(ROOT)}"]
+    subprocess.run([*command, release.folder / "tests.patch"], cwd=ROOT, check=True)
 
 
 def renumber(source: Path) -> None:
@@ -135,10 +142,12 @@ def verify(release: Release, build: Build, pattern: str) -> None:
     entries = parse(release.lines("exceptions.txt"))
     source = ROOT / "build/previous" / release.commit
     folder = release.make(source, ["tests/integration/all"], "-DCAIRN_EXAMPLES=OFF")
+    follow_release_notes(source, release)
     renumber(source)
     hide_new_commands(source, release)
     exempt(source, entries)
     inputs = b"".join(path.read_bytes() for path in install(build, folder)) + repr((entries, pattern)).encode()
+    inputs += (release.folder / "tests.patch").read_bytes()
     state = hashlib.sha256(inputs).hexdigest()[:16]
     output = source / "results" / state
     used = output / "used"

@@ -83,7 +83,7 @@ class Breaks(unittest.TestCase):
 
     def test_a_question_is_noticed(self):
         step = "cairn topic delete lines --json | field deleted"
-        recorded = dict(scripts.steps_of(LAST_RELEASE))["$ " + step]
+        recorded = dict(scripts.steps_of(LAST_RELEASE))["$ " + step.replace("--json", "--yes --json")]
         with Session(LAST_RELEASE, self.build) as session:
             session.begin()
             session.run(Step("cairn topic create lines -p 1 && echo 'confirm = true' >careful"))
