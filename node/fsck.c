@@ -105,7 +105,7 @@ static void on_damage(void *data, const struct wal_damage *d)
             : "The node writes the file's data again, and gets from other replicas what it cannot read. If none has a "
               "good copy, readers wait at the damage. If the damage then lies after the replica's newest snapshot, the "
               "replica stops, and \"cairn partition recover\" discards everything from there on. Damage in a snapshot "
-              "costs the whole replica, and before cluster version 7 so does damage in compacted records.";
+              "costs the whole replica.";
     json_t *finding = add_finding(f, DAMAGED, relative(f, d->path), json_sprintf("%s is damaged", d->what), effect);
 
     for (uint32_t i = 0; i < d->n_groups; i++) {
@@ -178,9 +178,6 @@ static bool find_unrecorded(struct fsck *f, uint32_t shard)
 {
     char path[PATH_BYTES];
 
-    if (!f->id.has_log_dirs && !f->id.may_grow) {
-        return false;
-    }
     find_log(f, shard);
     bool found = access(log_dirs_path(&f->id, shard, path), F_OK) == 0;
     for (uint32_t i = 0; i < f->id.n_wals && !found; i++) {

@@ -3,7 +3,6 @@
 #include <string.h>
 
 #include "node/cluster/cluster_internal.h"
-#include "node/fsm/cluster_features.h"
 #include "proto/native/frame.h"
 
 #define PART_BYTES (FRAME_MESSAGE_MAX - 64) /* leaves room for the other fields */
@@ -42,7 +41,7 @@ static int send(struct cluster *c, uint32_t node, uint64_t id, const struct clus
     m.answer = question == NULL;
     m.subject = question != NULL ? question->subject : 0;
     m.body = (ProtobufCBinaryData){size, (uint8_t *)(uintptr_t)bytes};
-    if (size <= PART_BYTES || node == c->node || metadata_fsm_version(c->metadata.fsm) < CLUSTER_ASK_PARTS_VERSION) {
+    if (size <= PART_BYTES || node == c->node) {
         return send_message(c, node, &m);
     }
     if (size > CLUSTER_ASK_MAX_BYTES) {

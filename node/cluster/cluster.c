@@ -55,7 +55,7 @@ static void on_control(void *data, uint32_t node, uint16_t call, const uint8_t *
         asks_receive(c, node, message, size);
         return;
     default:
-        return; /* an unknown call of a newer node; without an answer it falls back to an older call */
+        return; /* an unknown call of a newer node */
     }
 }
 
@@ -201,7 +201,6 @@ static void turn(struct env_hook *hook)
     cluster_peers_turn(c);
     formation_turn(c);
     renew_turn(c);
-    growth_turn(c);
     metadata_turn(c);
     ports_follow(c);
     cluster_calls_turn(c); /* its callbacks may close this node */
@@ -219,9 +218,8 @@ static void tell_lives(struct cluster *c)
 {
     struct transport_life lives[TRANSPORT_PEERS_MAX];
     size_t n = transport_lives(c->transport, lives, TRANSPORT_PEERS_MAX);
-    bool by_nodes = metadata_fsm_version(c->metadata.fsm) >= METADATA_LIVENESS_VERSION;
 
-    transport_stands_still(c->transport, !shards_nodes(c->shards, lives, n, by_nodes));
+    transport_stands_still(c->transport, !shards_nodes(c->shards, lives, n));
 }
 
 static void tick(struct timer *timer)
@@ -354,9 +352,6 @@ static int open_shards(struct cluster *c, const struct cluster_params *params, c
         .crowd_groups = params->crowd_groups,
         .clock = &c->clock.shared,
         .snapshots = params->snapshots,
-        .snapshots_allowed = &c->metadata.snapshots_allowed,
-        .segments_allowed = &c->metadata.segments_allowed,
-        .repairs = &c->metadata.repairs,
         .groups = params->groups,
         .replay_bytes_per_s = params->replay_bytes_per_s,
         .inspect_workers = params->inspect_workers / params->shards,
@@ -365,9 +360,6 @@ static int open_shards(struct cluster *c, const struct cluster_params *params, c
         .data = c,
     };
 
-    /* Replicas can catch up before the metadata tells the version. Without snapshots, they could not free those entries. */
-    _Static_assert(NODE_GROWTH_VERSION >= METADATA_SNAPSHOTS_VERSION, "the identity proves both");
-    c->metadata.snapshots_allowed = c->id.may_grow && !MUTANT(SNAPSHOTS_AWAIT_METADATA);
     c->log_limits = (struct log_limits){.max_bytes = params->log_max_bytes,
                                         .reserve_bytes = params->log_reserve_bytes,
                                         .is_auto = params->log_max_is_auto};

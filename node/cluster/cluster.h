@@ -83,7 +83,7 @@ const char *cluster_peer_address(const struct cluster *c); /* as bound */
 /* Damage has hit the shard log of @group, and nobody knows which replicas. So one that is missing there may have voted. */
 bool cluster_log_lost_track(const struct cluster *c, uint64_t group);
 /* Whether a new replica of @group may go to any shard of this node, and not only to its default one. */
-bool cluster_chooses_shard(const struct cluster *c, uint64_t group);
+bool cluster_chooses_shard(uint64_t group);
 /* Every replica that such logs may have lost has a successor by now. */
 void cluster_logs_healed(struct cluster *c);
 
@@ -110,7 +110,7 @@ enum rank_room cluster_node_room(const struct cluster *c, uint32_t node); /* for
 bool cluster_shard_full(const struct cluster *c, uint32_t shard); /* of this node */
 /* The same for the log that holds, or would hold, @group on @node. So that replica can neither lead nor be copied. */
 bool cluster_log_full(const struct cluster *c, uint32_t node, uint64_t group);
-/* The metadata of @node is not current (cluster_is_current()), so it refuses clients. Older programs do not tell it. */
+/* The metadata of @node is not current (cluster_is_current()), so it refuses clients. */
 bool cluster_node_starting(const struct cluster *c, uint32_t node);
 /* @node is running with empty logs in place of lost ones, and waits for "cairn node replace". */
 bool cluster_node_awaits_disk(const struct cluster *c, uint32_t node);
@@ -272,11 +272,11 @@ struct cluster_log_end {
     /* the leader's wall clock when it appended the first record at or after @offset; -1: there is no such record */
     int64_t time_ms;
     int64_t bytes; /* of the record batches that are kept */
-    int64_t disk_bytes; /* these two: struct replica_size. 0 from an older program */
+    int64_t disk_bytes; /* these two: struct replica_size */
     int64_t spare_bytes;
     struct once_figures once;
     struct tier_figures tier;
-    /* if it was asked for, and the leader knows the question; else NULL */
+    /* if it was asked for; else NULL */
     struct Cairn__Native__PartitionTraffic *traffic;
     /* Nodes whose replica votes and is level, as the leader sees it. Filled in also if there is an error, such as
      * ERR_UNKNOWN_TOPIC for the coordinators' groups. */

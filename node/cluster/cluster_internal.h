@@ -51,14 +51,13 @@ struct cluster_peer {
         uint64_t confirmed_ns; /* it was running at this time or later */
         uint64_t wanted_ns;    /* the newest time that a caller wants confirmed */
     } presence;
-    uint32_t shards;      /* 0: not known, so a full log counts for all groups */
+    uint32_t shards;   /* 0: not known yet */
     bool starting;     /* it has said that its metadata is not current */
     bool awaits_disk;  /* it has said that it waits for "cairn node replace" */
     bool link_cut;     /* it has said that its link to a living node is cut */
     bool has_still_log; /* it has said that one of @full_shards stands still */
     bool formed;       /* it has said that it is part of our cluster (or of the cluster that this node joins) */
     bool refuses_us;   /* it will always refuse this node, because of a wiped disk */
-    bool tells_progress; /* its start counts from its first ping with a progress; false: an older program */
     bool ignored;      /* it has told what it leads before it was known as a member */
     bool met;          /* greeted since its link came up */
     uint64_t up_ms;    /* when its link came up */
@@ -163,7 +162,6 @@ struct starts {
 };
 
 void starts_open(struct cluster *c);                               /* tells the transport, too */
-void starts_note(struct cluster *c, const struct cluster_peer *p); /* a member has been heard */
 void starts_dial(struct cluster *c);                               /* the members in the file */
 void starts_recovered(struct cluster *c);                          /* tells the transport what the logs had */
 void starts_refused(struct cluster *c);                            /* this disk is an old copy */
@@ -261,9 +259,6 @@ struct metadata_replica_state {
     enum renewal renewal;
     struct wal_write deletion; /* of the old replica */
     struct state_copy copy;
-    _Atomic bool snapshots_allowed; /* the cluster's version allows them; all shards read it */
-    _Atomic bool segments_allowed;  /* the same for extracts in segments */
-    _Atomic(enum group_repairs) repairs; /* likewise */
     bool leading;
     bool ready;
     bool failed;
@@ -466,7 +461,6 @@ struct cluster {
     char new_logs_text[ERRMSG_SIZE]; /* which ones, if it refuses */
     bool new_logs_told;              /* it has logged that it waits */
     bool new_logs_shared;            /* another node has waited for the same reason, so this one does not end */
-    uint64_t growth_retry_ms;        /* growth.c does not write the identity again before this time */
     char rack[64];
     char advertised[ENV_ADDRESS_MAX];
     struct cluster_listener listeners[METADATA_LISTENERS_MAX];

@@ -13,7 +13,6 @@
 #define STALLS_REPEATED 3            /* so many stalls of a disk are reported, ... */
 #define STALLS_APART_MS 60000        /* ... if each ends within this time after the one before, ... */
 #define STALLS_SHOWN_MS 25000        /* ... until this long after the last one */
-#define ROUNDS_FLUSHES_UP_VERSION 11 /* programs that know this cluster version report 0 ms only without flushes */
 
 /* A link has two ends. The fault is taken to be at the end that has it with most of its peers, which needs two peers. A
  * second stall shows that a new connection has not helped. The fault can also keep a closed connection from coming
@@ -62,14 +61,12 @@ static uint32_t judge_flapping(const struct cluster *c)
 }
 
 /* A slowness that all nodes share is overload, which the metrics of the flushes show. A peer that reports 0 has had no
- * flushes, so it tells nothing. But older programs also report 0 for flushes of less than 1 ms: they count as fast if
- * there is nobody else to compare with. */
+ * flushes, so it tells nothing. */
 static uint32_t judge_flushes(const struct cluster *c, uint32_t flush_ms)
 {
     const struct metadata_fsm *m = c->metadata.fsm;
     uint32_t measured = 0;
     uint32_t faster = 0;
-    bool may_be_faster = false;
 
     for (uint32_t i = 0; flush_ms >= DISK_SLOW_MS && i < metadata_fsm_nodes(m); i++) {
         const struct metadata_node *node = metadata_fsm_node_at(m, i);
@@ -77,13 +74,9 @@ static uint32_t judge_flushes(const struct cluster *c, uint32_t flush_ms)
         if (report != NULL && report->flush_ms != 0) {
             measured++;
             faster += report->flush_ms < flush_ms / DISK_SLOW_FACTOR;
-        } else if (report != NULL && node->version_max < ROUNDS_FLUSHES_UP_VERSION) {
-            may_be_faster = true;
         }
     }
-    bool is_slow = measured > 0 ? 2 * faster > measured : may_be_faster;
-
-    return is_slow ? NODE_DISK_SLOW : 0;
+    return 2 * faster > measured ? NODE_DISK_SLOW : 0;
 }
 
 /* Whether a stall has just ended that most peers did not have. Only by then have they reported a shared one. */

@@ -35,7 +35,7 @@ enum node_condition {
 /* A degraded node gives up its leaderships. Unless it is only unreachable, it sends Kafka clients to other nodes. */
 #define NODE_DEGRADED (NODE_LINKS_BAD | NODE_OUTDATED | NODE_LISTENER_UNREACHABLE)
 
-/* @node may be this one. 0: it is well, is not heard, or runs an older program. */
+/* @node may be this one. 0: it is well or is not heard. */
 uint32_t cluster_node_condition(const struct cluster *c, uint32_t node);
 
 /* This node is connected with neither a majority of the metadata's voters nor half of all nodes. */

@@ -5,22 +5,7 @@
 #include "node/cluster/cluster_internal.h"
 #include "node/cluster/log_dirs.h"
 #include "node/cluster/log_starts.h"
-#include "node/fsm/cluster_features.h"
-#include "raft/env/env_write_failed.h"
 #include "raft/wal/wal.h"
-
-void growth_turn(struct cluster *c)
-{
-    if (c->id.may_grow || metadata_fsm_version(c->metadata.fsm) < NODE_GROWTH_VERSION ||
-        env_now_ms(c->env) < c->growth_retry_ms) {
-        return;
-    }
-    c->growth_retry_ms = env_now_ms(c->env) + CLUSTER_STARTS_RETRY_MS;
-    int rv = identity_write_may_grow(&c->id);
-    if (rv != 0 && rv != ERR_NO_SPACE && rv != ERR_BUSY && rv != ERR_NOMEM) {
-        env_write_failed(c->env, "the identity file", rv); /* I7 */
-    }
-}
 
 static void note_group(void *data, struct wal_group *g)
 {

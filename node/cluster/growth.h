@@ -1,18 +1,13 @@
-/* Lets a node get more shards, and so more disks, at a start (NODE_GROWTH_VERSION).
+/* Lets a node get more shards, and so more disks, at a start.
  *
- * The identity is read before the metadata, so a running node notes there that the cluster's version allows it. A start
- * with more shards first stores their number (identity.c), then creates their logs, and records the uuids of these
- * before any replica runs. So a log that is not recorded has never held a replica. Hub thread. */
+ * A start with more shards first stores their number (identity.c), then creates their logs, and records the uuids of
+ * these before any replica runs. So a log that is not recorded has never held a replica. Hub thread. */
 #ifndef CAIRN_CLUSTER_GROWTH_H
 #define CAIRN_CLUSTER_GROWTH_H
 
 #include "node/cluster/identity.h"
 
-struct cluster;
 struct shards;
-
-/* Permit growth in the identity, as soon as the cluster's version allows it. */
-void growth_turn(struct cluster *c);
 
 /* After recovery, before identity_check_wals(): make the logs that this start adds ready to be recorded.
  * Errors, with @errmsg (ERRMSG_SIZE): ERR_CONFIG one of them holds replicas, so the identity is an old copy. */

@@ -134,13 +134,11 @@ static int store(struct identity *id, struct identity *next)
     }
     m.log_dirs = log_dirs;
     m.plain_logs = next->plain_logs;
-    m.may_grow = next->may_grow;
+    m.may_grow = true;
 
     rv = small_file_encode(IDENTITY_MAGIC, &m.base, &data, &size);
-    if (rv == 0 && (next->may_grow || next->has_log_dirs)) {
-        small_file_raise_version(data, next->may_grow ? SMALL_FILE_GROWTH : SMALL_FILE_LOG_DIRS);
-    }
     if (rv == 0) {
+        small_file_raise_version(data, SMALL_FILE_GROWTH);
         rv = write_file(next, data, size);
     }
     if (rv == 0) {
@@ -177,7 +175,6 @@ static int take(struct identity *id, const Cairn__Cluster__NodeIdentity *m)
     id->metadata_replica = m->metadata_replica;
     id->founder = m->founder;
     id->plain_logs = m->plain_logs;
-    id->may_grow = m->may_grow;
     if (get_uuid(&m->disk_id, &id->disk_id) != 0 || get_uuid(&m->cluster_id, &id->cluster_id) != 0 ||
         seed_list_decode(m->pledge, m->n_pledge, &id->pledge) != 0 ||
         seed_list_decode(m->founders, m->n_founders, &id->founders) != 0) {
@@ -251,6 +248,7 @@ int identity_match(struct identity *id, const struct identity_params *params, ch
         id->node = params->node;
         id->shards = params->shards;
         id->has_log_dirs = params->n_log_dirs > 0;
+        id->n_wals = 0;
     }
     if (id->node != params->node) {
         snprintf(errmsg, size, "node.id: %u given, but %.100s belongs to node %u; allowed: %u", params->node, id->dir,
@@ -258,21 +256,17 @@ int identity_match(struct identity *id, const struct identity_params *params, ch
         return ERR_CONFIG;
     }
     log_dirs_begin_using(id, params);
-    if (id->may_grow) { /* logs that are not recorded yet are empty, so a start that failed to add them can be undone */
-        id->shards = MAX(params->shards, id->n_wals);
-        id->plain_logs = MIN(id->plain_logs, id->shards);
-    }
+    /* Logs that are not recorded yet are empty, so a start that failed to add them can be undone. */
+    id->shards = MAX(params->shards, id->n_wals);
+    id->plain_logs = MIN(id->plain_logs, id->shards);
     int rv = log_dirs_find(id, params, errmsg, size);
     if (rv != 0 || id->shards == params->shards) {
         return rv;
     }
-    if (params->shards < id->shards) {
-        snprintf(errmsg, size, "shards: %u given, but %.100s has %u, and a node cannot lose shards; allowed: %u or auto%s",
-                 params->shards, id->dir, id->shards, id->shards, id->may_grow ? ", or a higher number" : "");
-    } else {
-        snprintf(errmsg, size, "shards: %u given; allowed: %u or auto, because " LOG_DIRS_NEEDS_UPGRADE,
-                 params->shards, id->shards);
-    }
+    snprintf(
+        errmsg, size,
+        "shards: %u given, but %.100s has %u, and a node cannot lose shards; allowed: %u or auto, or a higher number",
+        params->shards, id->dir, id->shards, id->shards);
     return ERR_CONFIG;
 }
 
@@ -309,7 +303,6 @@ static int make(struct identity *id, const struct identity_params *params, char 
         return rv;
     }
     next.boot = 0; /* a damaged copy may have left anything here */
-    next.may_grow = false;
     next.plain_logs = 0;
     rv = identity_match(&next, params, errmsg, ERRMSG_SIZE);
     if (rv != 0) {
@@ -554,13 +547,6 @@ int identity_write_history(struct identity *id, const struct start_history *hist
 {
     struct identity next = *id;
     next.history = *history;
-    return store(id, &next);
-}
-
-int identity_write_may_grow(struct identity *id)
-{
-    struct identity next = *id;
-    next.may_grow = true;
     return store(id, &next);
 }
 

@@ -39,7 +39,6 @@ struct identity {
     bool has_log_dirs;                       /* it uses log.dirs (log_dirs.h) */
     char log_dirs[SHARDS_MAX][ENV_PATH_MAX]; /* with @has_log_dirs: where the log of each shard was last found */
     uint32_t plain_logs; /* with @has_log_dirs: this many logs are from the time without it, and keep their names */
-    bool may_grow;       /* it has seen NODE_GROWTH_VERSION */
     /* not in the file */
     struct env_lock *log_locks[SHARDS_MAX];
     struct uuid wals_found[SHARDS_MAX];
@@ -99,7 +98,6 @@ void identity_allow_wals(struct identity *id);
 int identity_uncount_start(struct identity *id) MUST_USE;
 int identity_write(struct identity *id) MUST_USE; /* as it is in memory */
 int identity_write_history(struct identity *id, const struct start_history *history) MUST_USE;
-int identity_write_may_grow(struct identity *id) MUST_USE;
 int identity_write_contested(struct identity *id) MUST_USE;
 int identity_write_established(struct identity *id) MUST_USE; /* clears @contested and @bootstrap_wall_ms */
 int identity_write_pledge(struct identity *id, const struct seed_list *list) MUST_USE;

@@ -5,7 +5,6 @@
 #include <string.h>
 
 #include "node/cluster/cluster_internal.h"
-#include "node/fsm/cluster_features.h"
 #include "raft/env/env_write_failed.h"
 
 void join_registration(struct cluster *c, struct registration *r)
@@ -207,12 +206,6 @@ static void served(struct cluster_proposal *proposal, int error, const struct me
     struct join_service *s = container_of(proposal, struct join_service, proposal);
     struct cluster *c = s->cluster;
 
-    if (error == 0 && s->old_replica != 0 && metadata_fsm_version(c->metadata.fsm) < METADATA_REPAIR_VERSION) {
-        s->cluster = NULL;
-        answer(c, s->node, s->request, ERR_VERSION, /* the node asks again */
-               "a damaged copy of the metadata is replaced only after \"cairn cluster upgrade --finalize\"", 0);
-        return;
-    }
     if (error == 0 && !s->issuing) {
         issue(s);
         return;
@@ -246,26 +239,9 @@ void join_request(struct cluster *c, uint32_t node, uint64_t id, const Cairn__Cl
                0);
         return;
     }
-    if (c->id.founders.n == 1 && metadata_fsm_version(c->metadata.fsm) < METADATA_MOVES_VERSION) {
-        answer(c, node, id, ERR_VERSION, /* the node asks again */
-               "a cluster that was founded by a single seed accepts others only after \"cairn cluster upgrade --finalize\"", 0);
-        return;
-    }
-    /* In later versions, the state machine refuses a node for which the metadata group has no room. */
-    if (metadata_fsm_version(c->metadata.fsm) < METADATA_MOVES_VERSION && metadata_fsm_node(c->metadata.fsm, node) == NULL &&
-        metadata_fsm_nodes(c->metadata.fsm) >= METADATA_MEMBERS_OLD_MAX) {
-        answer(c, node, id, ERR_VERSION, /* the node asks again */
-               "a cluster accepts more than 16 nodes only after \"cairn cluster upgrade --finalize\"", 0);
-        return;
-    }
     registration = cairn__command__register_node__unpack(NULL, request->registration.len, request->registration.data);
     if (registration == NULL || !registration_of(c, node, registration)) {
         answer(c, node, id, ERR_MALFORMED, "a registration that is not the sender's own", 0);
-        goto out;
-    }
-    if (registration->new_logs != 0 && metadata_fsm_version(c->metadata.fsm) < METADATA_NODES_VERSION) {
-        answer(c, node, id, c->metadata.confirmed ? ERR_DISK_WIPED : ERR_VERSION,
-               "a shard log in the data directory is not the one this node had: bring it back", 0);
         goto out;
     }
     s = free_service(c);

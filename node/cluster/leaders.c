@@ -245,7 +245,7 @@ void leaders_receive(struct cluster *c, uint32_t node, const uint8_t *message, s
     }
     if (p != NULL) {
         p->shards = m->shards <= SHARDS_MAX ? m->shards : 0;
-        p->full_shards = p->shards > 0 ? m->full_shards : (uint32_t)m->full;
+        p->full_shards = p->shards > 0 ? m->full_shards : 0;
         p->room = m->room < RANK_ROOM_NONE ? (enum rank_room)m->room : RANK_ROOM_NONE;
         p->link_cut = m->link_cut;
         p->has_still_log = m->has_still_log;
@@ -266,7 +266,7 @@ void leaders_receive(struct cluster *c, uint32_t node, const uint8_t *message, s
         if (hint->node == node && hint->term <= INT32_MAX) {
             leaders_note(c, hint->group, hint->term, hint->node);
             cluster_note_copied(c, hint->group, hint->copied_below);
-        } else if (hint->node == 0) { /* older nodes ignore this */
+        } else if (hint->node == 0) {
             leader_resigned(c, hint->group, hint->term, node);
         }
     }
@@ -290,14 +290,12 @@ Cairn__Cluster__Leaders leaders_message(const struct cluster *c)
 {
     Cairn__Cluster__Leaders m = CAIRN__CLUSTER__LEADERS__INIT;
 
-    m.full = c->leaders.full_shards != 0;
     m.full_shards = c->leaders.full_shards;
-    m.has_still_log = m.full && !c->closing && cluster_node_has_still_log(c, c->node);
+    m.has_still_log = m.full_shards != 0 && !c->closing && cluster_node_has_still_log(c, c->node);
     m.room = c->leaders.room;
     m.shards = c->id.shards;
     m.link_cut = c->link_cut.is_cut;
-    m.serving = c->metadata.current && c->condition.bits != 0;
-    m.starting = !c->metadata.current || m.serving;
+    m.starting = !c->metadata.current;
     m.awaits_disk = cluster_node_awaits_disk(c, c->node);
     return m;
 }
@@ -463,7 +461,7 @@ bool cluster_log_full(const struct cluster *c, uint32_t node, uint64_t group)
     if (p == NULL || p->full_shards == 0) {
         return false;
     }
-    bool by_default = (p->full_shards >> (p->shards > 0 ? group % p->shards : 0) & 1) != 0;
+    bool by_default = (p->full_shards >> (group % p->shards) & 1) != 0;
     bool is_exception = p->full_groups.n > 0 && bsearch(&group, p->full_groups.exceptions, p->full_groups.n,
                                                         sizeof group, compare_groups) != NULL;
     return p->full_groups.all || by_default != is_exception;

@@ -262,15 +262,10 @@ static int check_extra_logs(const struct search *s)
 }
 
 /* For a node whose logs are in its data directory. */
-static int check_plain(const struct search *s, const struct identity_params *params)
+static int check_plain(const struct search *s)
 {
     const struct identity *id = s->id;
 
-    if (params->n_log_dirs > 0) {
-        snprintf(s->errmsg, s->size, "log.dirs: this node keeps its logs in data.dir (%s); " LOG_DIRS_NEEDS_UPGRADE,
-                 id->dir);
-        return ERR_CONFIG;
-    }
     if (id->boot == 0 && strchr(s->dirs[0].foreign, '.') != NULL) {
         snprintf(s->errmsg, s->size,
                  "%s holds one log of a node with log.dirs, but not its identity file; list all of that node's "
@@ -278,7 +273,7 @@ static int check_plain(const struct search *s, const struct identity_params *par
                  id->dir);
         return ERR_CONFIG;
     }
-    return id->may_grow ? check_extra_logs(s) : 0;
+    return id->boot == 0 ? 0 : check_extra_logs(s);
 }
 
 static uint32_t count_unused(const struct search *s)
@@ -296,9 +291,7 @@ static int say_unused(struct search *s)
     const char *path = emptiest(s)->path;
     uint32_t needed = s->id->shards + count_unused(s);
 
-    if (!s->id->may_grow) {
-        snprintf(s->errmsg, s->size, "log.dirs: %s would stay unused; " LOG_DIRS_NEEDS_UPGRADE, path);
-    } else if (needed > SHARDS_MAX) {
+    if (needed > SHARDS_MAX) {
         snprintf(s->errmsg, s->size,
                  "log.dirs: %s would stay unused, because a node has at most %d shards; move the folder of a log there "
                  "from a directory that has several",
@@ -314,7 +307,7 @@ static int say_unused(struct search *s)
 
 void log_dirs_begin_using(struct identity *id, const struct identity_params *params)
 {
-    if (id->has_log_dirs || !id->may_grow || params->n_log_dirs == 0) {
+    if (id->has_log_dirs || params->n_log_dirs == 0) {
         return;
     }
     id->has_log_dirs = true;
@@ -328,9 +321,6 @@ uint32_t log_dirs_shards_needed(struct identity *id, const struct identity_param
 {
     struct search s = {.id = id};
 
-    if (!id->may_grow) {
-        return id->shards;
-    }
     log_dirs_begin_using(id, params);
     list_dirs(&s, params);
     uint32_t logs = 0; /* also those of a start that has not finished adding them */
@@ -357,7 +347,7 @@ int log_dirs_find(struct identity *id, const struct identity_params *params, cha
 
     list_dirs(&s, params);
     if (!id->has_log_dirs) {
-        return check_plain(&s, params);
+        return check_plain(&s);
     }
     for (uint32_t i = 0; i < s.n && rv == 0; i++) {
         rv = check_listing(&s, &s.dirs[i]);

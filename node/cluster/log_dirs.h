@@ -14,18 +14,13 @@
 #define LOG_DIRS_NAME_SIZE (16 + UUID_TEXT_SIZE)
 #define LOG_DIRS_PATH_SIZE (ENV_PATH_MAX + LOG_DIRS_NAME_SIZE)
 
-/* The end of an error, for a node that may not grow yet. */
-#define LOG_DIRS_NEEDS_UPGRADE                                                                                         \
-    "a node can get more shards or disks only after it has run with cluster version 11. Start it with its previous "   \
-    "settings, and run \"cairn cluster upgrade --finalize\" first"
-
 /* The name and the path of the log of @shard. They return @out. */
 const char *log_dirs_name(const struct identity *id, uint32_t shard, char out[LOG_DIRS_NAME_SIZE]);
 const char *log_dirs_path(const struct identity *id, uint32_t shard, char out[LOG_DIRS_PATH_SIZE]);
 /* For wal_params.disk: the same number for all logs in one directory of log.dirs, and 0 without log.dirs. */
 uint32_t log_dirs_disk(const struct identity *id, uint32_t shard);
 
-/* If @params has the first log.dirs of a node that may grow, change @id to use them, in memory. */
+/* If @params has the first log.dirs of a node, change @id to use them, in memory. */
 void log_dirs_begin_using(struct identity *id, const struct identity_params *params);
 /* The number of shards for the existing node @id, if none is configured: one for each log that it has, and one for each
  * directory without a log. Writes nothing, but changes @id as log_dirs_begin_using() does. */

@@ -228,8 +228,7 @@ static bool registration_differs(const struct cluster *c, const struct metadata_
         n->n_listeners != c->n_listeners) {
         return true;
     }
-    if (metadata_fsm_version(c->metadata.fsm) >= HTTP_ADDRESS_VERSION &&
-        strcmp(n->http_address, c->http_address) != 0) {
+    if (strcmp(n->http_address, c->http_address) != 0) {
         return true;
     }
     for (uint32_t i = 0; i < c->n_listeners; i++) {
@@ -267,7 +266,6 @@ static void register_self(struct cluster *c)
     }
     command.kind_case = CAIRN__COMMAND__METADATA_COMMAND__KIND_REGISTER_NODE;
     command.register_node = &registration.message;
-    command.version = c->new_logs != 0 ? METADATA_NODES_VERSION : 0; /* an older command ignores them */
     c->metadata.registering = true;
     c->metadata.register_proposal.done = registered;
     c->metadata.register_proposal.timeout_ms = CLUSTER_CALL_TIMEOUT_MS;
@@ -342,19 +340,6 @@ void metadata_turn(struct cluster *c)
     struct metadata_replica_state *m = &c->metadata;
     uint64_t revision = metadata_fsm_revision(m->fsm);
 
-    if (metadata_fsm_version(m->fsm) >= METADATA_SNAPSHOTS_VERSION) {
-        atomic_store_explicit(&m->snapshots_allowed, true, memory_order_relaxed);
-    }
-    if (metadata_fsm_version(m->fsm) >= EXTRACT_SEGMENTS_VERSION) {
-        atomic_store_explicit(&m->segments_allowed, true, memory_order_relaxed);
-    }
-    if (metadata_fsm_version(m->fsm) >= METADATA_EXTRACT_REPAIR_VERSION) {
-        m->repairs = GROUP_REPAIRS_EXTRACTS;
-    } else if (metadata_fsm_version(m->fsm) >= METADATA_REPAIR_VERSION) {
-        m->repairs = GROUP_REPAIRS_YES;
-    } else if (m->current) {
-        m->repairs = GROUP_REPAIRS_NO;
-    }
     if (revision != m->revision) {
         m->revision = revision;
         m->retry_ms = 0;

@@ -1,7 +1,6 @@
 /* Nodes tell each other which nodes they do not hear. So the leader of the metadata group knows who is missing: one
  * broken link makes no node missing. A node that hears both ends of such a link tells them that the link is cut. */
 #include "node/cluster/cluster_internal.h"
-#include "node/fsm/cluster_features.h"
 
 /* If the message is lost, the next one follows in a second. */
 static void tell(struct cluster *c, uint32_t node, const Cairn__Cluster__Leaders *m)
@@ -57,7 +56,7 @@ void missed_tick(struct cluster *c, uint64_t now_ms)
     uint32_t missed[METADATA_MEMBERS_MAX];
 
     judge_links(c, now_ms);
-    if (now_ms < c->missed_ms || metadata_fsm_version(c->metadata.fsm) < METADATA_NODES_VERSION) {
+    if (now_ms < c->missed_ms) {
         return;
     }
     c->missed_ms = now_ms + CLUSTER_MISSED_MS;

@@ -120,9 +120,6 @@ bool cluster_peers_is_member(struct cluster *c, uint32_t node)
 
     if (p != NULL && !p->member) {
         p->member = look_member(c, p);
-        if (p->member && !p->tells_progress) {
-            starts_note(c, p);
-        }
     }
     return (p != NULL && p->member) || MUTANT(STRANGERS_HEARD);
 }
@@ -283,7 +280,6 @@ int cluster_peers_admit(void *data, const struct transport_identity *peer, char 
         p->newcomer = cluster_is_formed(c) && uuid_is_nil(&peer->cluster_id);
         p->metadata_replica = peer->metadata_replica;
         p->start = peer->start;
-        p->tells_progress = peer->recovered.n > 0;
         p->in_cluster = cluster_is_formed(c) && uuid_equal(&peer->cluster_id, &c->id.cluster_id);
         p->member = false;
     }

@@ -434,11 +434,12 @@ static void fail_later(struct cluster *c, void *owner, void *impl, bool is_barri
     cluster_wake(c);
 }
 
-static struct entry *pack(struct cluster *c, const Cairn__Command__MetadataCommand *command, const char *user)
+static struct entry *pack(const Cairn__Command__MetadataCommand *command, const char *user)
 {
     Cairn__Command__MetadataCommand copy = *command;
 
-    if (user != NULL && metadata_fsm_version(cluster_metadata(c)) >= ACCESS_VERSION) {
+    copy.version = MAX(copy.version, METADATA_OLDEST_VERSION); /* the rules of older ones serve only to replay logs */
+    if (user != NULL) {
         copy.user = (char *)(uintptr_t)user;
     }
     return metadata_command_entry(&copy);
@@ -446,7 +447,7 @@ static struct entry *pack(struct cluster *c, const Cairn__Command__MetadataComma
 
 void cluster_propose(struct cluster *c, Cairn__Command__MetadataCommand *command, struct cluster_proposal *p)
 {
-    struct entry *packed = c->closing ? NULL : pack(c, command, p->user);
+    struct entry *packed = c->closing ? NULL : pack(command, p->user);
     struct cluster_call *call;
 
     if (packed == NULL || packed->length > CLUSTER_COMMAND_MAX_BYTES) {

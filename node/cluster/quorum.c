@@ -109,7 +109,7 @@ static void confirmed(struct cluster_barrier *barrier, int error)
     if (error == 0 && q->n == 0 && c->metadata.leading) {
         describe(c, q);
     } else if (error == 0 && q->n == 0) {
-        error = ERR_VERSION; /* the leader's node runs an older program */
+        error = ERR_LEADER_NOT_READY; /* this node has answered the barrier itself, and has lost the leadership since */
     }
     q->done(q, error);
 }

@@ -9,7 +9,6 @@
 #include <string.h>
 
 #include "node/cluster/cluster_internal.h"
-#include "node/fsm/cluster_features.h"
 #include "proto/base/mutant.h"
 #include "raft/env/env_write_failed.h"
 #include "raft/wal/wal.h"
@@ -255,21 +254,15 @@ bool cluster_node_awaits_disk(const struct cluster *c, uint32_t node)
     return node == c->node ? c->new_logs != 0 && c->metadata.group != NULL : p != NULL && p->up && p->awaits_disk;
 }
 
-bool cluster_chooses_shard(const struct cluster *c, uint64_t group)
+bool cluster_chooses_shard(uint64_t group)
 {
-    if (group == METADATA_GROUP || metadata_is_coordinator(group)) {
-        return false;
-    }
-    return c->id.may_grow ||
-           (c->id.has_log_dirs && metadata_fsm_version(c->metadata.fsm) >= METADATA_DISK_CHOICE_VERSION);
+    return group != METADATA_GROUP && !metadata_is_coordinator(group);
 }
 
 bool cluster_log_lost_track(const struct cluster *c, uint64_t group)
 {
-    /* A coordinator may have got its shard when there were fewer. */
-    bool in_any_log = cluster_chooses_shard(c, group) || (c->id.may_grow && group != METADATA_GROUP);
-
-    if (in_any_log && !MUTANT(LOST_LOG_BY_GROUP_ID)) {
+    /* Even a coordinator may be in any log, because it may have got its shard when there were fewer. */
+    if (group != METADATA_GROUP && !MUTANT(LOST_LOG_BY_GROUP_ID)) {
         return c->id.wals_lost != 0; /* only the log itself knew that it had the replica */
     }
     return (c->id.wals_lost >> (group % c->id.shards) & 1) != 0;

@@ -9,16 +9,16 @@
 
 #define SMALL_FILE_MAX_BYTES (1u << 20)
 
-/* All have the same format. The later ones have fields that must not be ignored. */
+/* All have the same format. The later ones are of identities, and have fields that must not be ignored. */
 enum small_file_version {
     SMALL_FILE_FIRST = 1,
-    SMALL_FILE_LOG_DIRS = 2, /* an older program would create empty logs in the data directory */
-    SMALL_FILE_GROWTH = 3,   /* an older program would delete the coordinators after the number of shards has changed */
+    SMALL_FILE_LOG_DIRS = 2, /* the logs may be outside the data directory */
+    SMALL_FILE_GROWTH = 3,   /* the number of shards may have changed */
 };
 
 /* The bytes of the file. The caller frees *data. Errors: ERR_NOMEM. */
 int small_file_encode(uint32_t magic, const ProtobufCMessage *m, uint8_t **data, size_t *size) MUST_USE;
-/* Mark encoded bytes with a later @version, which older programs refuse as newer. */
+/* Mark encoded bytes with a later @version. */
 void small_file_raise_version(uint8_t *data, enum small_file_version version);
 /* Worker, or loop during start-up. The file is durable when the function returns 0. Errors: those of env's files. */
 int small_file_replace(struct env *env, const char *dir, const char *name, const uint8_t *data, size_t size) MUST_USE;

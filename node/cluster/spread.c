@@ -7,7 +7,6 @@
 
 #include "node/cluster/call.h"
 #include "node/cluster/condition.h"
-#include "node/fsm/cluster_features.h"
 #include "proto/base/cursor.h"
 
 /* ---- the proposing node ------------------------------------------------------------------------------------------ */
@@ -114,7 +113,7 @@ void call_spread(struct cluster_call *call)
     const struct metadata_fsm *m = cluster_metadata(call->cluster);
     uint64_t now_ms = env_now_ms(call->cluster->env);
 
-    if (metadata_fsm_version(m) >= SPREAD_VERSION && now_ms < call->deadline_ms) {
+    if (now_ms < call->deadline_ms) {
         call->spread = calloc(1, sizeof *call->spread + metadata_fsm_nodes(m) * sizeof call->spread->asks[0]);
     }
     if (call->spread == NULL) {

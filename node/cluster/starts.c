@@ -5,9 +5,8 @@
  * The file also has the members' addresses. After a start of the whole cluster the metadata needs a leader before it
  * names them, and the founders and seeds may be gone by then. And it says whether this directory itself was refused.
  *
- * It is a file of its own and not part of `identity`, because an older program would drop what it does not know when it
- * writes that one. The file is written by a worker, once for the starts that were heard of in the same tick, and
- * every CLUSTER_PROGRESS_MS while logs grow. No acknowledgement waits for it. */
+ * The file is written by a worker, once for the starts that were heard of in the same tick, and every
+ * CLUSTER_PROGRESS_MS while logs grow. No acknowledgement waits for it. */
 #include <assert.h>
 #include <stdlib.h>
 #include <string.h>
@@ -95,13 +94,6 @@ static void follow_members(struct cluster *c)
     }
     c->starts.changed |= crc != c->starts.members_crc;
     c->starts.members_crc = crc;
-}
-
-void starts_note(struct cluster *c, const struct cluster_peer *p)
-{
-    struct transport_identity id = {.disk_id = p->disk_id, .boot = p->boot, .start = p->start};
-
-    c->starts.changed |= hello_boots_note(&c->starts.known, &id);
 }
 
 void starts_peer_progress(void *data, const struct transport_identity *peer, const struct log_progress *progress)

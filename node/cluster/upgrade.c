@@ -15,6 +15,7 @@
 #include <inttypes.h>
 
 #include "node/cluster/cluster_internal.h"
+#include "node/fsm/cluster_features.h"
 #include "node/fsm/metadata/metadata_upgrade.h"
 #include "node/fsm/metadata/topic_config.h"
 #include "raft/transport/quality.h"

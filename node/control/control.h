@@ -45,7 +45,7 @@ int control_place_coordinators(struct control *c, uint32_t count, Cairn__Command
 
 /* Make a command that raises a topic's number of partitions to @total. The new ones are placed as for a new topic.
  * Errors with @text: ERR_UNKNOWN_TOPIC, ERR_INVALID_PARTITIONS (@total is not higher than the present number),
- * ERR_INVALID_REPLICAS (too few nodes are alive), ERR_VERSION (a node of the cluster does not know the command),
+ * ERR_INVALID_REPLICAS (too few nodes are alive),
  * ERR_REFUSED (the cluster cannot hold them), ERR_NOMEM. */
 int control_place_partitions(struct control *c, const struct uuid *topic, uint32_t total,
                              Cairn__Command__MetadataCommand **out, char *text) MUST_USE;
@@ -92,7 +92,7 @@ void control_set_targets(struct control *c, uint64_t evacuation_id, struct contr
 
 /* Make a command that gives partitions new sets of nodes. Their groups' leaders then move them. A move that is refused
  * gets its @error and @text, and is left out: the command may be empty. Errors: ERR_NOMEM.
- * Errors of a move: ERR_UNKNOWN_TOPIC, ERR_INVALID_REPLICAS, ERR_NOT_FOUND (nothing to cancel), ERR_VERSION. */
+ * Errors of a move: ERR_UNKNOWN_TOPIC, ERR_INVALID_REPLICAS, ERR_NOT_FOUND (nothing to cancel). */
 struct control_move {
     const char *topic; /* borrowed. The coordinators' internal groups move, too: as __consumer_offsets */
     uint32_t partition;

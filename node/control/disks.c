@@ -160,7 +160,7 @@ int disks_request(struct control *c, const char *topic, uint32_t partition, uint
 
 void disks_remember_shard(struct control *c, uint64_t group)
 {
-    if (cluster_chooses_shard(c->cluster, group) && !metadata_fsm_group_deleted(c->metadata, group)) {
+    if (cluster_chooses_shard(group) && !metadata_fsm_group_deleted(c->metadata, group)) {
         (void)put_request(c, group, 1U << shard_map_find(c->shards, group));
     }
 }
@@ -210,7 +210,7 @@ static uint32_t best_shard(const struct control *c, const struct metadata_partit
 
 uint32_t disks_choose_shard(struct control *c, uint64_t group)
 {
-    if (shards_count(c->shards) == 1 || !cluster_chooses_shard(c->cluster, group)) {
+    if (shards_count(c->shards) == 1 || !cluster_chooses_shard(group)) {
         return shard_map_default(c->shards, group);
     }
     const struct metadata_partition *p = metadata_fsm_stored_partition(c->metadata, group);

@@ -8,7 +8,6 @@
 #include <xxhash.h>
 
 #include "node/control/control_internal.h"
-#include "node/fsm/cluster_features.h"
 #include "raft/transport/quality.h"
 #include "node/control/placement.h"
 #include "node/control/recover.h"
@@ -337,7 +336,6 @@ static void propose_moves(struct control *c, struct control_move *moves, uint32_
         return;
     }
     body = command->move_partitions;
-    command->version = METADATA_NODES_VERSION;
     for (size_t i = 0; i < body->n_moves; i++) {
         const struct metadata_partition *p = metadata_fsm_stored_partition(c->metadata, body->moves[i]->group);
         body->moves[i]->automatic = p->automatic || !p->moves; /* an operator's move is never cancelled */
@@ -546,8 +544,7 @@ bool control_node_lacks_room(const struct control *c, const struct metadata_node
                    "%" PRId64 " %%",
                    (bytes + MB - 1) / MB, replicas, percent);
     (void)snprintf(help, ERRMSG_SIZE, "%sadd a node; or: free space on the other nodes%s",
-                   n->leaving ? "" : "bring back the missing nodes; or: ",
-                   percent < 100 && metadata_fsm_version(c->metadata) >= COPY_FILL_VERSION ? RAISE_LIMIT : "");
+                   n->leaving ? "" : "bring back the missing nodes; or: ", percent < 100 ? RAISE_LIMIT : "");
     return true;
 }
 

@@ -11,7 +11,6 @@
 #include <string.h>
 
 #include "node/control/control_internal.h"
-#include "node/fsm/cluster_features.h"
 #include "node/fsm/coordinator/watched_groups.h"
 #include "node/fsm/metadata/name_history.h"
 #include "node/fsm/metadata/offsets_topic.h"
@@ -169,7 +168,7 @@ static bool update_kept(struct control *c)
         return false;
     }
     free(f->kept);
-    f->kept_crc = crc32c(metadata_fsm_version(c->metadata), f->watched->data, f->watched->size);
+    f->kept_crc = crc32c(0, f->watched->data, f->watched->size);
     f->n_kept = list_retry_topics(c->metadata, NULL, &f->kept_crc);
     f->kept = calloc((size_t)f->n_kept + 1, sizeof *f->kept);
     if (f->kept == NULL) {
@@ -183,8 +182,7 @@ static bool update_kept(struct control *c)
 /* Without memory it is not known, and a later tick tries again. */
 static struct coordinator_kept copy_kept(struct control *c)
 {
-    struct coordinator_kept kept = {.by_topic = metadata_fsm_version(c->metadata) >= RETRY_OFFSETS_VERSION,
-                                    .n = c->forget.n_kept,
+    struct coordinator_kept kept = {.n = c->forget.n_kept,
                                     .topics = calloc((size_t)c->forget.n_kept + 1, sizeof *kept.topics)};
 
     kept.known = kept.topics != NULL;

@@ -5,7 +5,6 @@
 
 #include "node/control/control_internal.h"
 #include "node/control/placement.h"
-#include "node/fsm/cluster_features.h"
 #include "node/fsm/metadata/metadata_disk_moves.h"
 
 static int refuse(struct control_move *m, int error, const char *text)
@@ -133,11 +132,7 @@ static bool only_refills(const struct metadata_partition *p)
 static int check_move(const struct control *c, struct nodes *nodes, struct control_move *m)
 {
     const struct metadata_partition *p = partition_of(c, m);
-    int rv = metadata_fsm_require(c->metadata, METADATA_MOVES_VERSION, "moves of partitions", m->text);
 
-    if (rv != 0) {
-        return rv;
-    }
     if (p == NULL) {
         snprintf(m->text, sizeof m->text, "there is no partition %u of topic \"%.150s\"", m->partition, m->topic);
         return ERR_UNKNOWN_TOPIC;
@@ -149,7 +144,7 @@ static int check_move(const struct control *c, struct nodes *nodes, struct contr
     }
     m->was_moving = p->moves;
     if (m->n_nodes > 0) {
-        rv = check_nodes(c, p, m);
+        int rv = check_nodes(c, p, m);
         return rv != 0 ? rv : check_factor(p, m);
     }
     if (m->replicas > 0) {
@@ -195,7 +190,7 @@ static Cairn__Command__PartitionMove *goal_new(const struct control *c, const st
     goal->group = p->group;
     goal->revision = p->revision;
     if (goal->disk == NULL) {
-        goal->cancel = !has_nodes && metadata_fsm_version(c->metadata) >= METADATA_DISK_MOVES_VERSION;
+        goal->cancel = !has_nodes;
         return goal;
     }
     cairn__command__disk_goal__init(goal->disk);
@@ -243,9 +238,6 @@ int control_move(struct control *c, struct control_move *moves, size_t n, Cairn_
             return ERR_NOMEM;
         }
         body->n_moves++;
-        if (moves[i].disk.node != 0) {
-            command->version = METADATA_DISK_MOVES_VERSION;
-        }
     }
     if (body->moves != NULL) {
         qsort(body->moves, body->n_moves, sizeof body->moves[0], by_group);

@@ -6,7 +6,6 @@
  * because it keeps its log and its vote. */
 #include "node/control/control_internal.h"
 #include "node/control/voters.h"
-#include "node/fsm/cluster_features.h"
 
 _Static_assert(METADATA_MEMBERS_MAX <= CORE_MEMBERS_MAX, "every node is a member");
 
@@ -19,15 +18,13 @@ bool members_is_listed(const struct control *c, const struct core_member *m)
 /* Learners of removed nodes and replaced disks go, and those of new ones come. */
 static struct move_step plan_learners(const struct control *c, const struct core_config *config)
 {
-    uint32_t members_max = metadata_members_max(metadata_fsm_version(c->metadata));
-
     for (uint32_t i = 0; i < config->n; i++) {
         const struct core_member *m = &config->members[i];
         if (m->role == CORE_LEARNER && !members_is_listed(c, m)) {
             return (struct move_step){.kind = MOVE_REMOVE, .replica = m->id, .node = group_address_node(m->address)};
         }
     }
-    for (uint32_t i = 0; i < metadata_fsm_nodes(c->metadata) && config->n < members_max; i++) {
+    for (uint32_t i = 0; i < metadata_fsm_nodes(c->metadata) && config->n < METADATA_MEMBERS_MAX; i++) {
         const struct metadata_node *n = metadata_fsm_node_at(c->metadata, i);
         if (n->metadata_replica != 0 && core_config_find(config, n->metadata_replica) == NULL) {
             return (struct move_step){.kind = MOVE_ADD, .replica = n->metadata_replica, .node = n->node};
@@ -36,7 +33,7 @@ static struct move_step plan_learners(const struct control *c, const struct core
     return (struct move_step){.kind = MOVE_DONE};
 }
 
-static struct move_step plan_voters(const struct control *c, struct group *g, bool may_remove)
+static struct move_step plan_voters(const struct control *c, struct group *g)
 {
     const struct core_config *config = group_config(g);
     struct move_view view = {.self = core_replica(group_core(g)), .issued = metadata_fsm_issued(c->metadata)};
@@ -47,7 +44,7 @@ static struct move_step plan_voters(const struct control *c, struct group *g, bo
         const struct metadata_node *n =
             members_is_listed(c, m) ? metadata_fsm_node(c->metadata, group_address_node(m->address)) : NULL;
         nodes[i] = (struct voter_node){
-            .rack = n != NULL && may_remove ? n->rack : "",
+            .rack = n != NULL ? n->rack : "",
             .votes = m->role == CORE_VOTER,
             .leads = m->id == view.self,
             .level = n != NULL && cluster_node_alive(c->cluster, n->node) && group_is_level(g, m->id),
@@ -70,7 +67,7 @@ static struct move_step plan_voters(const struct control *c, struct group *g, bo
                                                               .rank = balance_leader_rank(c, node, METADATA_GROUP)};
         if (members_is_listed(c, m) && view.n_listed < METADATA_LISTED_MAX) {
             view.listed[view.n_listed++] =
-                (struct metadata_replica){.replica = m->id, .node = node, .removing = !nodes[i].chosen && may_remove};
+                (struct metadata_replica){.replica = m->id, .node = node, .removing = !nodes[i].chosen};
         }
     }
     return move_plan(&view);
@@ -93,7 +90,7 @@ void members_tick(struct control *c)
     }
     step = plan_learners(c, group_config(g));
     if (step.kind == MOVE_DONE) {
-        step = plan_voters(c, g, metadata_fsm_version(c->metadata) >= METADATA_NODES_VERSION);
+        step = plan_voters(c, g);
     }
     if (moves_change(g, &step)) { /* if it was refused, the next tick tries again */
         log_event(c->env->logger, LOG_INFO, events[step.kind], "replica=%llu node=%u", (unsigned long long)step.replica,

@@ -5,7 +5,6 @@
 #include <sys/param.h>
 
 #include "node/control/control_internal.h"
-#include "node/fsm/cluster_features.h"
 #include "node/fsm/metadata/cluster_config.h"
 #include "proto/base/mutant.h"
 
@@ -125,9 +124,6 @@ void missing_tick(struct control *c, uint64_t now_ms)
     int64_t passed_ms = m->tick_ms == 0 || tick_ms < m->tick_ms ? 0 : tick_ms - m->tick_ms;
 
     await_founders(c, now_ms);
-    if (metadata_fsm_version(c->metadata) < METADATA_NODES_VERSION) {
-        return;
-    }
     m->tick_ms = tick_ms;
     if (!has_leader(c) || (passed_ms > CONTROL_MISSING_TICK_MAX_MS && !MUTANT(MISSING_BY_WALL_CLOCK))) {
         passed_ms = 0;

@@ -9,7 +9,6 @@
 #include "node/control/control_internal.h"
 #include "node/control/reserve.h"
 #include "node/control/throttle.h"
-#include "node/fsm/cluster_features.h"
 #include "node/fsm/metadata/cluster_config.h"
 #include "node/fsm/metadata/metadata_changes.h"
 #include "node/fsm/metadata/metadata_disk_moves.h"
@@ -29,7 +28,6 @@ struct members_op {
     bool moves; /* else only replicas were replaced */
     bool may_add; /* it is this group's turn to get new members, or to renew one */
     bool is_throttled; /* a new copy would get nothing for now */
-    bool reserves; /* the cluster has COPY_ROOM_VERSION */
     bool is_granted[METADATA_LISTED_MAX]; /* space for this replica of @view */
     enum group_copy_kind copy_kind;
     uint64_t newest;
@@ -285,7 +283,7 @@ static void check_room(struct members_op *op, struct shard *shard, struct group 
 {
     struct replica_size size = replica_size_of(shard, op->group);
 
-    op->copy_bytes = op->reserves && size.bytes > 0 ? (uint64_t)size.required_bytes : 0;
+    op->copy_bytes = size.bytes > 0 ? (uint64_t)size.required_bytes : 0;
     op->spare_bytes = (uint64_t)size.spare_bytes;
     if (op->step.kind != MOVE_ADD || op->held || op->copy_bytes == 0 || MUTANT(ROOM_NOT_CHECKED)) {
         return;
@@ -493,7 +491,6 @@ static bool aim(struct control *c, struct members_op *op)
     op->newest = newest_replica(p);
     op->view.n_listed = p->n_replicas;
     memcpy(op->view.listed, p->replicas, p->n_replicas * sizeof p->replicas[0]);
-    op->reserves = metadata_fsm_version(c->metadata) >= COPY_ROOM_VERSION;
     for (uint32_t i = 0; i < p->n_replicas; i++) {
         op->is_granted[i] = reserve_is_granted(c, p->replicas[i].replica);
     }
@@ -655,10 +652,9 @@ bool control_replica_is_copying(const struct control *c, const struct metadata_p
     if (r->adding || r == metadata_refilled_replica(p)) {
         return true;
     }
-    /* The metadata does not say when the successor of a lost replica is complete, and an older leader does not either.
-     * Until a leader has told, only those count as copies that are newer than this node's start. */
-    return metadata_fsm_version(c->metadata) >= COPIES_OUT_OF_ISR_VERSION &&
-           (below != 0 || (c->reconcile.issued != 0 && r->replica >= c->reconcile.issued));
+    /* The metadata does not say when the successor of a lost replica is complete. Until a leader has told, only those
+     * count as copies that are newer than this node's start. */
+    return below != 0 || (c->reconcile.issued != 0 && r->replica >= c->reconcile.issued);
 }
 
 void moves_init(struct control *c)

@@ -6,7 +6,6 @@
 #include <xxhash.h>
 
 #include "node/control/control_internal.h"
-#include "node/fsm/cluster_features.h"
 #include "node/fsm/metadata/cluster_config.h"
 #include "node/fsm/metadata/metadata_changes.h"
 #include "raft/env/env_uuid.h"
@@ -262,10 +261,6 @@ static int check_more(const struct control *c, const struct metadata_topic *t, u
     uint32_t alive = usable_nodes(c);
     uint32_t n = metadata_fsm_nodes_staying(c->metadata);
 
-    if (metadata_fsm_version(c->metadata) < METADATA_CREATE_PARTITIONS_VERSION) {
-        snprintf(text, ERRMSG_SIZE, "not while nodes of an older version are part of the cluster");
-        return ERR_VERSION;
-    }
     if (total <= t->n_partitions || total > METADATA_PARTITIONS_MAX) {
         snprintf(text, ERRMSG_SIZE, "topic \"%s\" has %u partitions, %u are asked for; allowed: more than it has, up to %u",
                  t->name, t->n_partitions, total, METADATA_PARTITIONS_MAX);

@@ -12,7 +12,6 @@
 #include "node/control/control_import.h"
 #include "node/control/control_internal.h"
 #include "node/control/disks.h"
-#include "node/fsm/cluster_features.h"
 #include "node/fsm/metadata/cluster_config.h"
 #include "node/fsm/metadata/metadata_changes.h"
 #include "node/fsm/metadata/metadata_restore_job.h"
@@ -372,10 +371,10 @@ static bool settings_equal(const struct partition_settings *a, const struct part
 {
     return a->message_max_bytes == b->message_max_bytes && a->retention.ms == b->retention.ms &&
            a->retention.bytes == b->retention.bytes && once_rule_equal(&a->once, &b->once) &&
-           a->follow_goal == b->follow_goal && a->hold.list_id == b->hold.list_id && a->hold.max_bytes == b->hold.max_bytes &&
-           a->reversal == b->reversal && memcmp(&a->tier, &b->tier, sizeof a->tier) == 0 &&
-           schedule_rules_equal(&a->schedule, &b->schedule) && a->producer_expiry_ms == b->producer_expiry_ms &&
-           a->may_omit_aborted == b->may_omit_aborted && a->held == b->held &&
+           a->follow_goal == b->follow_goal && a->hold.list_id == b->hold.list_id &&
+           a->hold.max_bytes == b->hold.max_bytes && a->reversal == b->reversal &&
+           memcmp(&a->tier, &b->tier, sizeof a->tier) == 0 && schedule_rules_equal(&a->schedule, &b->schedule) &&
+           a->producer_expiry_ms == b->producer_expiry_ms && a->held == b->held &&
            a->topic_deleted == b->topic_deleted && memcmp(&a->compaction, &b->compaction, sizeof a->compaction) == 0;
 }
 
@@ -394,11 +393,7 @@ static struct partition_settings settings_of(const struct control *c, const stru
         .follow_goal = rules.follow_goal,
         .reversal = t->mirroring.reversal,
         .own_ids = producer_ids_issued(c->metadata),
-        .keeps_aborted = metadata_fsm_version(c->metadata) >= MIRROR_ABORTED_VERSION,
-        .may_omit_aborted = metadata_fsm_version(c->metadata) >= MANY_ABORTS_VERSION,
-        .producer_expiry_ms = metadata_fsm_version(c->metadata) >= ID_EXPIRY_VERSION
-                                  ? cluster_config_number(c->metadata, CLUSTER_CONFIG_PRODUCER_ID_EXPIRY_MS)
-                                  : 0,
+        .producer_expiry_ms = cluster_config_number(c->metadata, CLUSTER_CONFIG_PRODUCER_ID_EXPIRY_MS),
         .is_restored = t->restored_by != 0,
     };
 }

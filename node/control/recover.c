@@ -13,7 +13,6 @@
 #include <string.h>
 
 #include "node/control/control_internal.h"
-#include "node/fsm/cluster_features.h"
 
 #define QUESTION_BYTES_MAX 64
 
@@ -383,15 +382,10 @@ static void survey_metadata(struct control_recover *r)
 
 void control_recover(struct control *c, struct control_recover *r)
 {
-    char text[ERRMSG_SIZE];
-    int rv = metadata_fsm_require(c->metadata, METADATA_REPAIR_VERSION, "recovery of partitions", text);
-
     r->control = c;
     r->deadline_ms = env_now_ms(c->env) + r->timeout_ms;
     cairn__native__copy_ask__init(&r->question);
-    if (cluster_is_current(c->cluster) && rv != 0) {
-        fail(r, rv, "%s", text);
-    } else if (strcmp(r->topic, RECOVER_METADATA_NAME) == 0 && r->partition == 0) {
+    if (strcmp(r->topic, RECOVER_METADATA_NAME) == 0 && r->partition == 0) {
         survey_metadata(r);
     } else {
         r->barrier = (struct cluster_barrier){.done = survey_partition, .timeout_ms = r->timeout_ms / 2};

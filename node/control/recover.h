@@ -50,7 +50,7 @@ struct control_recover {
     struct cluster_proposal proposal;
 };
 
-/* @done runs once, perhaps inside the call. Errors with @text: ERR_UNKNOWN_TOPIC, ERR_VERSION, ERR_REFUSED (it has a
+/* @done runs once, perhaps inside the call. Errors with @text: ERR_UNKNOWN_TOPIC, ERR_REFUSED (it has a
  * majority, the metadata has none, or the wish cannot be met), ERR_BUSY, those of cluster_propose(). */
 void control_recover(struct control *c, struct control_recover *r);
 

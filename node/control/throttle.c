@@ -5,7 +5,6 @@
 #include <stdlib.h>
 
 #include "node/control/control_internal.h"
-#include "node/fsm/cluster_features.h"
 #include "node/fsm/metadata/cluster_config.h"
 
 #define NS_PER_MS UINT64_C(1000000)
@@ -47,11 +46,8 @@ void throttle_set(struct control *c, uint64_t targets_rate)
     uint64_t most = (uint64_t)cluster_config_rows[CLUSTER_CONFIG_COPY_RATE].rule.max;
     uint64_t rate = rate_of(c, CLUSTER_CONFIG_LEADER_RATE, c->node);
 
-    if (metadata_fsm_version(c->metadata) < CLUSTER_CONFIG_VERSION) {
-        return; /* nobody could change the rate */
-    }
     shards_throttle(c->shards)->spares_repairs = /* a limit that somebody has set holds for all copies */
-        metadata_fsm_version(c->metadata) >= REBUILD_VERSION && rate == UINT64_MAX && targets_rate == UINT64_MAX &&
+        rate == UINT64_MAX && targets_rate == UINT64_MAX &&
         cluster_config_named(c->metadata, CLUSTER_CONFIG_COPY_RATE, "") == NULL;
     rate = rate != UINT64_MAX ? rate : (uint64_t)cluster_config_number(c->metadata, CLUSTER_CONFIG_COPY_RATE);
     rate = rate < targets_rate ? rate : targets_rate;

@@ -254,8 +254,7 @@ static void add_topics(Cairn__Native__ActivityResponse *all, const Cairn__Native
             t->records += more->records;
             t->newest_ms = MAX(t->newest_ms, more->newest_ms);
             t->bytes_per_s = MIN(t->bytes_per_s, more->bytes_per_s) < 0 ? -1 : t->bytes_per_s + more->bytes_per_s;
-            /* A node of an older release counts bytes, but no records. */
-            t->records_per_s += more->bytes_per_s != 0 && more->records_per_s == 0 ? NAN : more->records_per_s;
+            t->records_per_s += more->records_per_s;
         }
         i += order <= 0;
         k += order >= 0;
@@ -283,14 +282,6 @@ static bool mark_partial(Cairn__Native__TopicActivity *t)
     return true;
 }
 
-/* An older node has only the sums over all topics of a group. */
-static void forget_other_topics(Cairn__Native__GroupActivity *g)
-{
-    if (!g->of_topic && g->n_topics > 1) {
-        g->lag = g->lag_ms = g->lost_records = -1;
-    }
-}
-
 json_t *api_activity(struct api_call *c)
 {
     const Cairn__Native__ActivityRequest *m = c->request;
@@ -315,9 +306,6 @@ json_t *api_activity(struct api_call *c)
         if (!mark_partial(all->topics[i])) {
             return NULL;
         }
-    }
-    for (size_t i = 0; m->reads[0] != '\0' && i < all->n_groups; i++) {
-        forget_other_topics(all->groups[i]);
     }
     all->nodes_silent = merge_silent(&coverage);
     message_sort(all, "groups", service_by_lag, true);

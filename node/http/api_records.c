@@ -2,7 +2,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "node/fsm/cluster_features.h"
 #include "node/fsm/metadata/schedule_routes.h"
 #include "node/http/api_internal.h"
 #include "node/service/schedule/schedule_delay.h"
@@ -120,14 +119,6 @@ static uint32_t choose_partition(const struct api_call *c, const struct metadata
     return once_partitioner_hash(partitioner, m->key.data, m->key.len) % t->n_partitions;
 }
 
-/* Older nodes know neither the call DeleteRecords nor a payload in a call that is passed on. */
-static const struct metadata_topic *find_topic(struct api_call *c, const char *name)
-{
-    c->error = metadata_fsm_require(service_metadata(c->service), RECORDS_VERSION,
-                                    "producing and deleting records through the HTTP API", c->text);
-    return c->error == 0 ? api_find_topic(c, name) : NULL;
-}
-
 static bool has_partition(struct api_call *c, const struct metadata_topic *t, uint32_t partition)
 {
     if (partition >= t->n_partitions) {
@@ -144,7 +135,7 @@ static ProtobufCBinaryData id_of(const struct metadata_topic *t)
 
 void api_ask_produce(struct api_call *c)
 {
-    const struct metadata_topic *t = find_topic(c, ((Cairn__Native__NewRecord *)c->request)->topic);
+    const struct metadata_topic *t = api_find_topic(c, ((Cairn__Native__NewRecord *)c->request)->topic);
     Cairn__Native__ProducePartition part = CAIRN__NATIVE__PRODUCE_PARTITION__INIT;
     Cairn__Native__ProduceRequest m = CAIRN__NATIVE__PRODUCE_REQUEST__INIT;
     Cairn__Native__ProducePartition *parts = &part;
@@ -234,7 +225,7 @@ static bool is_valid_deletion(struct api_call *c, const struct metadata_topic *t
 void api_ask_delete_records(struct api_call *c)
 {
     const Cairn__Native__RecordDeletion *request = c->request;
-    const struct metadata_topic *t = find_topic(c, request->topic);
+    const struct metadata_topic *t = api_find_topic(c, request->topic);
     Cairn__Native__DeleteRecordsRequest m = CAIRN__NATIVE__DELETE_RECORDS_REQUEST__INIT;
 
     if (t == NULL || !is_valid_deletion(c, t) || !api_add_partitions(c, &m.base, request->n_before)) {

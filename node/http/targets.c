@@ -11,7 +11,7 @@ static bool is_wildcard(const char *address)
 }
 
 /* A node that listens on all interfaces gets the host that it advertises to clients, which its certificate names. One
- * without a registered address, as before HTTP_ADDRESS_VERSION, also gets this node's port. If that is wrong, its
+ * without a registered address also gets this node's port. If that is wrong, its
  * scrapes fail and raise an alert, which leaving it out would not. */
 static json_t *target_of(const struct metadata_node *n, const char *own_address)
 {

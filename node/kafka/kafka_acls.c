@@ -1,7 +1,6 @@
 /* DescribeAcls, CreateAcls, DeleteAcls. Kafka's clients do not know rules for subjects, so only mirrors see them. */
 #include <stdlib.h>
 
-#include "node/fsm/cluster_features.h"
 #include "node/fsm/schema/registry.h"
 #include "node/kafka/kafka_access.h"
 #include "node/service/access/security_settings.h"
@@ -267,7 +266,6 @@ static void create(struct kafka_access *k)
 {
     const struct kafka_create_acls_request *m = k->message;
     struct kafka_create_acls_response *response = k->response;
-    const struct metadata_fsm *metadata = service_metadata(k->r->service);
 
     for (int32_t i = 0; i < m->creations_count; i++) {
         const struct kafka_create_acls_request_creation *in = &m->creations[i];
@@ -277,9 +275,7 @@ static void create(struct kafka_access *k)
                                  "is literal or prefixed, and allows or denies";
 
         read_principal(k, in->principal, &rule);
-        bool has_principal = rule.role[0] != '\0'
-                                 ? metadata_fsm_require(metadata, ACCESS_ROLES_VERSION, "roles", text) == 0
-                                 : rule.user[0] != '\0';
+        bool has_principal = rule.role[0] != '\0' || rule.user[0] != '\0';
         rule.prefixed = in->resource_pattern_type == PATTERN_PREFIXED;
         rule.deny = in->permission_type == PERMISSION_DENY;
         if (!has_principal || pattern_of(&rule) != in->resource_pattern_type ||

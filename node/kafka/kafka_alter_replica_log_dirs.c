@@ -26,7 +26,6 @@ static int16_t code_of(int error)
     case ERR_NO_SPACE:
         return KAFKA_ERROR_KAFKA_STORAGE_ERROR;
     case ERR_REFUSED:
-    case ERR_VERSION:
         return KAFKA_ERROR_POLICY_VIOLATION;
     default:
         return kafka_error_from_err(error, KAFKA_CONTROLLER);

@@ -9,26 +9,22 @@
 #define LEVEL_0_VERSION_MIN 4 /* older Java clients fail on a supported feature that begins with level 0 */
 #define METADATA_LEVEL_MIN 7  /* 3.3-IV3, as in Kafka 4 */
 
-/* KIP-584. Clients use a feature when it is finalized, which it is from the cluster version @since on. */
+/* KIP-584. Clients use a feature when it is finalized, which all of these are. */
 static const struct {
     const char *name;
     int16_t level_min; /* that is reported as supported */
     int16_t level;
-    uint32_t since;
 } features[] = {
-    {"group.version", 0, 1, 6},
-    {"metadata.version", METADATA_LEVEL_MIN, KAFKA_METADATA_LEVEL, KAFKA_METADATA_LEVEL_SINCE},
-    {"share.version", 0, 2, 7},
-    {"streams.version", 0, 1, STREAMS_GROUPS_VERSION},
-    {"transaction.version", 0, 2, TXN_VERSION_2_SINCE},
+    {"group.version", 0, 1},       {"metadata.version", METADATA_LEVEL_MIN, KAFKA_METADATA_LEVEL},
+    {"share.version", 0, 2},       {"streams.version", 0, 1},
+    {"transaction.version", 0, 2},
 };
 #define FEATURES (sizeof features / sizeof features[0])
 
-int16_t kafka_feature_level(const struct kafka_request *r, struct kafka_string name)
+int16_t kafka_feature_level(struct kafka_string name)
 {
     for (size_t i = 0; i < FEATURES; i++) {
-        if (kafka_string_equal(name, kafka_string(features[i].name)) &&
-            metadata_fsm_version(service_metadata(r->service)) >= features[i].since) {
+        if (kafka_string_equal(name, kafka_string(features[i].name))) {
             return features[i].level;
         }
     }
@@ -37,34 +33,22 @@ int16_t kafka_feature_level(const struct kafka_request *r, struct kafka_string n
 
 static bool fill_features(struct kafka_request *r, struct kafka_api_versions_response *response)
 {
-    uint32_t version = metadata_fsm_version(service_metadata(r->service));
-
     response->supported_features = kafka_alloc(r, FEATURES, sizeof *response->supported_features);
     response->finalized_features = kafka_alloc(r, FEATURES, sizeof *response->finalized_features);
     if (response->supported_features == NULL || response->finalized_features == NULL) {
         return false;
     }
-    response->finalized_features_epoch = version;
+    response->finalized_features_epoch = metadata_fsm_version(service_metadata(r->service));
     for (size_t i = 0; i < FEATURES; i++) {
         struct kafka_string name = kafka_string(features[i].name);
         if (r->version >= LEVEL_0_VERSION_MIN || features[i].level_min > 0) {
             response->supported_features[response->supported_features_count++] =
                 (struct kafka_api_versions_response_supported_feature){name, features[i].level_min, features[i].level};
         }
-        if (version >= features[i].since) {
-            response->finalized_features[response->finalized_features_count++] =
-                (struct kafka_api_versions_response_finalized_feature){name, features[i].level, features[i].level};
-        }
+        response->finalized_features[response->finalized_features_count++] =
+            (struct kafka_api_versions_response_finalized_feature){name, features[i].level, features[i].level};
     }
     return true;
-}
-
-/* A node that has just started does not know the cluster's version yet. It offers the API, because Kafka Streams ends
- * at once if its coordinator does not. */
-static bool awaits_upgrade(const struct kafka_request *r, int16_t key)
-{
-    return (key == KAFKA_API_STREAMS_GROUP_HEARTBEAT || key == KAFKA_API_STREAMS_GROUP_DESCRIBE) &&
-           service_is_current(r->service) && metadata_fsm_version(service_metadata(r->service)) < STREAMS_GROUPS_VERSION;
 }
 
 /* Report exactly the APIs that work: clients rely on every key in this list. */
@@ -76,8 +60,7 @@ static bool fill_keys(struct kafka_request *r, struct kafka_api_versions_respons
     }
     for (size_t i = 0; i < kafka_handlers_count; i++) {
         const struct kafka_api *api = kafka_api_find(kafka_handlers[i].key);
-        struct kafka_api_versions_response_api *out = &response->api_keys[response->api_keys_count];
-        response->api_keys_count += !awaits_upgrade(r, api->key);
+        struct kafka_api_versions_response_api *out = &response->api_keys[response->api_keys_count++];
         out->api_key = api->key;
         out->min_version = api->version_min;
         out->max_version = api->version_max;

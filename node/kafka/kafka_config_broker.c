@@ -202,9 +202,7 @@ static void add_roles(struct builder *l)
     add(l, "process.roles", TOPIC_CONFIG_LIST, KAFKA_SOURCE_STATIC_BROKER, roles);
     add(l, "controller.quorum.voters", TOPIC_CONFIG_LIST, KAFKA_SOURCE_STATIC_BROKER, voters);
     /* Kafka 4 dropped this key, but many tools take the broker's release from it. */
-    if (kafka_feature_level(l->r, kafka_string("metadata.version")) != 0) {
-        add(l, "inter.broker.protocol.version", TOPIC_CONFIG_STRING, KAFKA_SOURCE_DEFAULT, KAFKA_METADATA_LEVEL_NAME);
-    }
+    add(l, "inter.broker.protocol.version", TOPIC_CONFIG_STRING, KAFKA_SOURCE_DEFAULT, KAFKA_METADATA_LEVEL_NAME);
 }
 
 /* Tools look here to tell whether consumers can fetch from followers. */

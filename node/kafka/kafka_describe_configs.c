@@ -1,7 +1,6 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "node/fsm/cluster_features.h"
 #include "node/kafka/kafka_config.h"
 #include "node/kafka/kafka_names.h"
 #include "proto/kafka/messages/describe_configs.h"
@@ -211,7 +210,7 @@ static bool fill_topic(struct state *s, const struct kafka_describe_configs_requ
 static bool fill_erased_keys(struct state *s, const struct metadata_topic *t,
                              struct kafka_describe_configs_response_result *out)
 {
-    if (!s->m.with_erased_keys || metadata_fsm_version(service_metadata(s->r->service)) < ERASED_KEYS_VERSION) {
+    if (!s->m.with_erased_keys) {
         return true;
     }
     size_t size = t->erased_keys != NULL ? cairn__native__erased_keys__get_packed_size(t->erased_keys) : 0;
@@ -247,7 +246,7 @@ static bool fill_result(struct state *s, const struct kafka_describe_configs_req
             refuse_missing(s, out);
             return true;
         }
-        if (s->m.with_origin_ids && metadata_fsm_version(service_metadata(s->r->service)) >= ORIGIN_ID_VERSION) {
+        if (s->m.with_origin_ids) {
             out->origin_id = metadata_topic_origin(t);
         }
         return fill_topic(s, in, t, out) && fill_erased_keys(s, t, out);

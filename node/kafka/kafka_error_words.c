@@ -1,4 +1,4 @@
-/* A message may come from the metadata leader, which can run an older program. So it is recognized by its text. Those
+/* A message may come from the metadata leader on another node. So it is recognized by its text. Those
  * texts are part of the released interface, and tests/differential compares the results with Kafka's. */
 #include "node/kafka/kafka_error_words.h"
 

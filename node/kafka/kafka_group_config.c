@@ -1,7 +1,6 @@
 /* The configs of a group. Config KEY of group NAME is the cluster's config group.NAME.KEY. */
 #include <string.h>
 
-#include "node/fsm/cluster_features.h"
 #include "node/fsm/metadata/queue_rules.h"
 #include "node/kafka/kafka_config.h"
 
@@ -63,8 +62,7 @@ struct kafka_config *kafka_group_configs(struct kafka_request *r, struct kafka_s
 
     *n = 0;
     for (enum cluster_config id = 0; ok && id < CLUSTER_CONFIGS; id++) {
-        if (is_of_groups(id) && (cluster_config_rows[id].rule.since <= CLUSTER_CONFIG_VERSION ||
-                                 version >= cluster_config_rows[id].rule.since)) {
+        if (is_of_groups(id) && version >= cluster_config_rows[id].rule.since) {
             ok = describe(r, id, name, &configs[*n]);
             *n += all || !is_internal(id) || configs[*n].source != KAFKA_SOURCE_DEFAULT;
         }

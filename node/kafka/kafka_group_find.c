@@ -31,8 +31,7 @@ static void fill(struct kafka_request *r, const struct service_find_coordinator 
         out->node_id = -1;
         out->port = -1;
         out->error_code = kafka_group_member_error(error);
-        out->error_message =
-            kafka_string(error == ERR_INVALID_GROUP && f->group[0] != '\0' ? SERVICE_LONG_IDS_TEXT : err_text(error));
+        out->error_message = kafka_string(err_text(error));
     }
 }
 
@@ -80,18 +79,12 @@ static void found(struct service_find_coordinator *f)
     part_done(f->data);
 }
 
-/* Refuse keys that have no coordinator. If transactions need an upgrade, this error code makes clients
- * stop and show its text. With other codes librdkafka retries until its timeout, and reports only the timeout. */
+/* Refuse keys of a type that has no coordinator. */
 static int refuse(struct kafka_request *r, const struct kafka_find_coordinator_request *m)
 {
-    bool transaction = m->key_type == KEY_TYPE_TRANSACTION;
     struct kafka_find_coordinator_response response;
-    char why[ERRMSG_SIZE];
-    int rv = transaction ? service_require_transactions(r->service, why) : ERR_INVALID;
-    int16_t code = rv == ERR_VERSION ? KAFKA_ERROR_TRANSACTIONAL_ID_AUTHORIZATION_FAILED
-                                     : kafka_error_from_err(rv, KAFKA_COORDINATOR);
-    struct kafka_string text =
-        transaction ? kafka_string(why) : kafka_format(r, "key type %d is not known here", m->key_type);
+    int16_t code = kafka_error_from_err(ERR_INVALID, KAFKA_COORDINATOR);
+    struct kafka_string text = kafka_format(r, "key type %d is not known here", m->key_type);
 
     kafka_find_coordinator_response_init(&response);
     response.error_code = code;
@@ -140,8 +133,7 @@ int kafka_find_coordinator(struct kafka_request *r)
         return rv;
     }
     state->n = r->version >= 4 ? (uint32_t)m->coordinator_keys_count : 1;
-    if (m->key_type != KEY_TYPE_GROUP &&
-        (m->key_type != KEY_TYPE_TRANSACTION || !service_has_transactions(r->service))) {
+    if (m->key_type != KEY_TYPE_GROUP && m->key_type != KEY_TYPE_TRANSACTION) {
         return refuse(r, m);
     }
     state->finds = kafka_alloc(r, state->n, sizeof *state->finds);

@@ -51,9 +51,6 @@ static void begin_transactional(struct kafka_request *r, struct state *s)
     int rv = kafka_txn_id(r, s->m.transactional_id, &request->id);
 
     if (rv == 0) {
-        rv = service_require_transactions(r->service, NULL);
-    }
-    if (rv == 0) {
         rv = service_check_transaction_timeout(r->service, s->m.transaction_timeout_ms, NULL);
     }
     if (rv != 0) {

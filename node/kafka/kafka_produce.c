@@ -195,9 +195,6 @@ static int16_t check_batch(const struct kafka_request *r, const struct state *s,
     if (record_batch_codec(&batch) == 4 && r->version < ZSTD_VERSION_MIN) {
         return KAFKA_ERROR_UNSUPPORTED_COMPRESSION_TYPE;
     }
-    if (s->m.transactional_id.length >= 0 || record_batch_is_transactional(&batch)) {
-        return service_has_transactions(r->service) ? 0 : KAFKA_ERROR_INVALID_TXN_STATE;
-    }
     return 0;
 }
 
@@ -338,7 +335,7 @@ int kafka_produce(struct kafka_request *r)
     }
     if (s->m.transactional_id.length > 0 && s->m.transactional_id.length <= TXN_ID_MAX) {
         p->transaction = strndup(s->m.transactional_id.data, (size_t)s->m.transactional_id.length);
-        p->adds = r->version >= ADDS_VERSION_MIN && service_has_transactions_2(r->service);
+        p->adds = r->version >= ADDS_VERSION_MIN;
         kafka_txn_note(r, p->transaction);
     }
     p->data = s;

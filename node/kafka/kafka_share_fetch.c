@@ -147,7 +147,7 @@ static void done(struct service_share *share)
     struct kafka_share_fetch_response fetched;
 
     if (share->error != 0) {
-        kafka_refuse(r, kafka_error_from_err(share->error, KAFKA_PARTITION), service_queue_error_text(share->error));
+        kafka_refuse(r, kafka_error_from_err(share->error, KAFKA_PARTITION), err_text(share->error));
     } else if (!fill(s, &fetched) || (!share->fetches && !shorten(r, &fetched, &acknowledged))) {
         kafka_drop(r);
     } else {

@@ -2,7 +2,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "node/fsm/cluster_features.h"
 #include "node/kafka/kafka_batch.h"
 #include "node/kafka/kafka_group.h"
 #include "node/service/queue/service_queue.h"
@@ -28,7 +27,7 @@ static const struct metadata_topic *find_topic(struct kafka_request *r, struct k
 
 static struct kafka_string message_of(int error)
 {
-    return kafka_string(error == 0 ? NULL : service_queue_error_text(error));
+    return kafka_string(error == 0 ? NULL : err_text(error));
 }
 
 /* ---- describe ---------------------------------------------------------------------------------------------------- */
@@ -68,14 +67,14 @@ static Cairn__Native__QueueStatus **find_queue(const struct metadata_partition *
     return q != NULL || all ? q : bsearch(&(struct queue_key){p, QUEUE_FAILED}, queues, n, sizeof *queues, compare);
 }
 
-/* For a mirror. Before GROUP_ACCOUNT_VERSION, a queue does not know what was acknowledged. False: out of memory. */
+/* For a mirror. False: out of memory. */
 static bool add_counts(struct kafka_request *r, const Cairn__Native__QueueStatus *q,
                        struct kafka_describe_share_group_offsets_response_partition *out)
 {
     const uint64_t counts[] = {q->lost, q->acknowledged_lost, q->dropped, q->acknowledged_dropped};
 
     out->counts = kafka_alloc(r, 1, sizeof counts);
-    if (out->counts != NULL && metadata_fsm_version(service_metadata(r->service)) >= GROUP_ACCOUNT_VERSION) {
+    if (out->counts != NULL) {
         memcpy(out->counts, counts, sizeof counts);
         out->counts_count = sizeof counts / sizeof *counts;
     }
@@ -197,8 +196,7 @@ static void described(void *data, int error, Cairn__Native__QueueStatus **queues
         }
     }
     if (ok && in->dead_letters && in->topics_count == 1 && error == 0 &&
-        (uint32_t)in->topics->partitions_count <= METADATA_PARTITIONS_MAX &&
-        metadata_fsm_version(service_metadata(r->service)) >= MIRROR_REMOVALS_VERSION) {
+        (uint32_t)in->topics->partitions_count <= METADATA_PARTITIONS_MAX) {
         if (read_letters(r, out)) {
             return;
         }

@@ -4,7 +4,6 @@
 #include <stdlib.h>
 #include <sys/param.h>
 
-#include "node/fsm/cluster_features.h"
 #include "node/fsm/coordinator/streams_beat.h"
 #include "node/fsm/metadata/cluster_config.h"
 #include "node/kafka/kafka_batch.h"
@@ -299,7 +298,7 @@ static void heartbeat_done(struct service_groups *g)
 /* ---- the request ------------------------------------------------------------------------------------------------- */
 
 /* NULL: it is valid. */
-static const char *check_request(const streams_request *m, uint32_t cluster_version)
+static const char *check_request(const streams_request *m)
 {
     bool given = m->active_tasks_count >= 0;
 
@@ -316,9 +315,6 @@ static const char *check_request(const streams_request *m, uint32_t cluster_vers
     for (int32_t i = 0; m->topology != NULL && i < m->topology->subtopologies_count; i++) {
         if (m->topology->subtopologies[i].source_topic_regex_count > 0) {
             return "a streams group cannot subscribe to a pattern: use group.protocol=classic";
-        }
-        if (m->topology->subtopologies[i].subtopology_id.length == 0 && cluster_version < STREAMS_EMPTY_ID_VERSION) {
-            return "a subtopology with an empty id needs an upgraded cluster: run \"cairn cluster upgrade --finalize\"";
         }
     }
     return NULL;
@@ -360,7 +356,7 @@ int kafka_streams_group_heartbeat(struct kafka_request *r)
         return rv != 0 ? rv : ERR_NOMEM;
     }
     rv = service_authorize(r->service, &r->ctx, ACL_GROUP, h->beat->group); /* before the work of decoding a topology */
-    text = rv != 0 ? err_text(rv) : check_request(&h->message, metadata_fsm_version(service_metadata(r->service)));
+    text = rv != 0 ? err_text(rv) : check_request(&h->message);
     if (text != NULL) {
         refuse(r, kafka_group_error(rv != 0 ? rv : ERR_INVALID), text);
         return 0;

@@ -19,7 +19,7 @@ int kafka_update_features(struct kafka_request *r)
     }
     for (int32_t i = 0; i < m.feature_updates_count; i++) {
         struct kafka_update_features_response_result *out = &response.results[response.results_count++];
-        int16_t level = kafka_feature_level(r, m.feature_updates[i].feature);
+        int16_t level = kafka_feature_level(m.feature_updates[i].feature);
         out->feature = m.feature_updates[i].feature;
         out->error_message = kafka_string(NULL);
         if (m.feature_updates[i].max_version_level != level) {
@@ -27,7 +27,7 @@ int kafka_update_features(struct kafka_request *r)
             response.results_count = 0;
             response.error_code = KAFKA_ERROR_INVALID_UPDATE_VERSION;
             response.error_message =
-                kafka_format(r, "feature %.*s stays at level %d: levels rise with \"cairn cluster upgrade --finalize\"",
+                kafka_format(r, "feature %.*s stays at level %d: the levels of features cannot be changed",
                              out->feature.length > 200 ? 200 : out->feature.length, out->feature.data, level);
             break;
         }

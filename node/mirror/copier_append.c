@@ -3,7 +3,6 @@
 #include <stdlib.h>
 #include <sys/param.h>
 
-#include "node/fsm/cluster_features.h"
 #include "node/mirror/copier_internal.h"
 #include "proto/base/cursor.h"
 #include "proto/base/mutant.h"
@@ -151,9 +150,6 @@ static int64_t holes_ms(const struct copy_partition *p)
     bool was_complete = p->follow.caught_up_ms != 0 || p->progress.caught_up || t->complete_ms != 0;
     int64_t normal_ms = stored->end > p->log_start ? stored->at_ms : MIRROR_HOLES_NORMAL;
 
-    if (metadata_fsm_version(cluster_metadata(t->copier->cluster)) < MIRROR_HOLES_VERSION) {
-        return 0;
-    }
     if (t->tombstone_ms < 0 && !t->deduplicates && was_complete && is_behind_for(p, CONFIG_UNSEEN_MS)) {
         return t->erased_ms >= complete_at_ms(p) ? normal_ms : MAX(cluster_wall_ms(t->copier->cluster), 1);
     }
@@ -301,13 +297,6 @@ static void overtaken(struct copy_partition *p, int64_t offset)
     struct follow_command command = {.source_epoch = -1};
 
     if ((p->follow.caught_up_ms != 0 || p->progress.caught_up || keeps_records) && !MUTANT(MIRROR_SKIPS_DELETED)) {
-        if (metadata_fsm_version(cluster_metadata(c->cluster)) < MIRROR_GAP_VERSION) {
-            copier_trouble(p, MIRROR_CAUSE_RECORDS_DELETED,
-                           "the source deleted the records from offset %" PRId64 " to %" PRId64
-                           " before they were copied",
-                           p->next, offset - 1);
-            return;
-        }
         command.gap_ms = MAX(cluster_wall_ms(c->cluster), 1);
         command.gap_end = offset;
         log_event(c->env->logger, LOG_WARN, "mirror_gap",

@@ -1,7 +1,6 @@
 /* Lists, undeletes and purges topics that are deleted but still restorable. */
 #include <stdlib.h>
 
-#include "node/fsm/cluster_features.h"
 #include "node/native/native_internal.h"
 #include "node/service/admin/service_undelete.h"
 
@@ -20,7 +19,7 @@ static void changed(struct service_topic *topic)
     if (topic->error != 0) {
         native_fail(&r->request, topic->error, topic->text);
     } else {
-        response.name_tracked = metadata_fsm_version(service_metadata(topic->service)) >= NAME_HISTORY_VERSION;
+        response.name_tracked = true;
         response.replaced = r->undelete.follows_other;
         response.deleted_other = r->undelete.deleted_other;
         native_answer(&r->request, 0, &response.base, NULL);

@@ -2,7 +2,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "node/fsm/cluster_features.h"
 #include "node/native/native_internal.h"
 #include "node/service/consumer/reset_preview.h"
 #include "node/service/queue/letters_decode.h"
@@ -55,7 +54,7 @@ static void fetched(struct service_share *share)
     results = share->error != 0 ? NULL : malloc(size);
     if (results == NULL) {
         int error = share->error != 0 ? share->error : ERR_NOMEM;
-        native_fail(&r->request, error, service_queue_error_text(error));
+        native_fail(&r->request, error, err_text(error));
         return;
     }
     response.lock_ms = share->lock_ms;
@@ -124,15 +123,11 @@ int native_queue_fetch(struct native_session *session, struct native_call *call)
 
 /* ---- operators --------------------------------------------------------------------------------------------------- */
 
-/* An older node would ignore DeadLettersRequest.dead_topic, and act on the present topic. @names has room for all. */
-static size_t list_previous_dead_topics(const struct service *s, const Cairn__Native__DescribeQueuesResponse *m,
-                                        char **names)
+/* @names has room for all. */
+static size_t list_previous_dead_topics(const Cairn__Native__DescribeQueuesResponse *m, char **names)
 {
     size_t n = 0;
 
-    if (metadata_fsm_version_possible(service_metadata(s)) < GROUP_ACCOUNT_VERSION) {
-        return 0;
-    }
     for (size_t i = 0; i < m->n_queues; i++) {
         const Cairn__Native__QueueStatus *q = m->queues[i];
         if (q->kind == QUEUE_DEAD && q->lag > 0 && strcmp(q->topic, m->dead_topic) != 0 &&
@@ -164,7 +159,7 @@ static void described(void *data, int error, Cairn__Native__QueueStatus **queues
     const struct queue_rules *rules;
 
     if (error != 0) {
-        native_fail(request, error, service_queue_error_text(error));
+        native_fail(request, error, err_text(error));
         return;
     }
     rules = service_queue_rules(request->session->service, m->group);
@@ -183,8 +178,7 @@ static void described(void *data, int error, Cairn__Native__QueueStatus **queues
         native_fail(request, ERR_NOMEM, NULL);
         return;
     }
-    response.n_previous_dead_topics =
-        list_previous_dead_topics(request->session->service, &response, response.previous_dead_topics);
+    response.n_previous_dead_topics = list_previous_dead_topics(&response, response.previous_dead_topics);
     request->long_answer = true;
     native_answer(request, 0, &response.base, NULL);
     free((void *)response.previous_dead_topics);

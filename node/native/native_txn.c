@@ -86,10 +86,6 @@ int native_init_transactions(struct native_session *session, struct native_call 
     if (r == NULL) {
         return ERR_NOMEM;
     }
-    if (!service_has_transactions(session->service)) {
-        native_fail(&r->request, service_require_transactions(session->service, text), text);
-        return 0;
-    }
     if (service_check_transaction_timeout(session->service, m->timeout_ms, text) != 0) {
         native_fail(&r->request, ERR_TRANSACTION_TIMEOUT, text);
         return 0;
@@ -184,10 +180,6 @@ int native_commit_transaction(struct native_session *session, struct native_call
     r = request_new(session, call, TXN_END, m->transactional_id, m->producer_id, m->producer_epoch);
     if (r == NULL) {
         return ERR_NOMEM;
-    }
-    if (m->raises && !service_has_transactions_2(session->service)) {
-        fail(r, ERR_LEADER_NOT_READY); /* the client knows of the upgrade, and this node does not yet */
-        return 0;
     }
     r->txn.op.request.commit = true;
     r->txn.op.request.version_2 = m->raises;

@@ -6,7 +6,6 @@
 #include <string.h>
 #include <sys/param.h>
 
-#include "node/fsm/cluster_features.h"
 #include "node/fsm/metadata/schedule_routes.h"
 #include "node/fsm/metadata/topic_config.h"
 #include "node/proxy/proxy_internal.h"
@@ -448,12 +447,8 @@ void proxy_send(struct proxy *p)
 {
     const struct metadata_fsm *m = service_metadata(p->task->service);
     const struct metadata_topic *t = metadata_fsm_topic_named(m, p->topic);
-    char text[ERRMSG_SIZE];
-    int rv = metadata_fsm_require(m, RECORDS_VERSION, "producing over HTTP", text);
 
-    if (rv != 0) {
-        proxy_fail(p, code_of(rv), "%s", text);
-    } else if (t == NULL) {
+    if (t == NULL) {
         proxy_fail(p, PROXY_NO_TOPIC, "Topic not found: \"%s\" was deleted", p->topic);
     } else if (p->n_records > 0) {
         p->by_partition = (struct proxy_record **)proxy_alloc(p, p->n_records * sizeof(struct proxy_record *));

@@ -4,7 +4,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "node/fsm/cluster_features.h"
 #include "node/registry/rest_internal.h"
 #include "node/service/schema/key_json.h"
 #include "node/service/service_view.h"
@@ -23,21 +22,6 @@ bool rest_authorize(struct rest *r, enum acl_operation operation, const char *su
 bool rest_may(const struct rest *r, enum acl_operation operation, const struct registry_subject *s)
 {
     return service_may(r->service, &r->ctx, operation, ACL_SUBJECT, s->name);
-}
-
-bool rest_require_version(struct rest *r, const char *what)
-{
-    return rest_require_since(r, REGISTRY_CONTEXTS_VERSION, what);
-}
-
-bool rest_require_since(struct rest *r, uint32_t version, const char *what)
-{
-    char text[ERRMSG_SIZE];
-    int rv = service_require_registry(r->service, version, what, text);
-    if (rv != 0) {
-        rest_fail(r, rv == ERR_VERSION ? REST_NOT_PERMITTED : REST_UNAVAILABLE, "%s", text);
-    }
-    return rv == 0;
 }
 
 void *rest_calloc(struct rest *r, size_t n, size_t size)
@@ -146,7 +130,6 @@ static bool has_ended(struct rest *r)
 static void on_confirmed(struct service_schema *c, int error)
 {
     struct rest *r = rest_of(c);
-    char text[ERRMSG_SIZE];
 
     if (has_ended(r)) {
         return;
@@ -156,10 +139,6 @@ static void on_confirmed(struct service_schema *c, int error)
         return;
     }
     r->confirmed = true;
-    if (service_require_registry(r->service, REGISTRY_VERSION, "schema registry", text) != 0) {
-        rest_fail(r, REST_UNAVAILABLE, "%s", text);
-        return;
-    }
     run(r);
 }
 

@@ -82,7 +82,7 @@ struct rest_query {
     bool force;
     bool verbose;
     bool texts; /* not in Confluent's API. False: a list without the schemas themselves */
-    /* Neither are these, which cairn apply sends. They default to true, because older nodes ignore a false. */
+    /* Neither are these, which cairn apply sends. They default to true. */
     bool names_only; /* false: list all subjects, also those without versions, each with its own settings */
     bool lenient;    /* false: a lookup refuses the "metadata" and "ruleSet" that a registration would */
     bool check_compatibility; /* false: a new version is registered as under the level NONE */
@@ -158,9 +158,6 @@ void rest_fail(struct rest *r, unsigned code, const char *fmt, ...) __attribute_
 bool rest_authorize(struct rest *r, enum acl_operation operation, const char *subject);
 /* The same question for an item of a list, which is left out without an answer. */
 bool rest_may(const struct rest *r, enum acl_operation operation, const struct registry_subject *s);
-/* Whether the cluster has REGISTRY_CONTEXTS_VERSION, which @what needs. If not, the request has been answered. */
-bool rest_require_version(struct rest *r, const char *what);
-bool rest_require_since(struct rest *r, uint32_t version, const char *what) MUST_USE; /* the same for any @version */
 /* NULL: out of memory, and the request has been answered. */
 void *rest_calloc(struct rest *r, size_t n, size_t size);
 /* Have @command committed, then call @changed. If another request was faster, the whole request runs again. */

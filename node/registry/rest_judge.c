@@ -357,7 +357,7 @@ static int pack(struct rest_post *p, struct schema *s, struct codec_scratch *scr
         identify(p, text, size, p->extras_inherited != NULL ? p->extras_inherited : p->extras, p->identity);
         rv = compress(p, text, size, scratch);
     }
-    if (rv == 0 && p->editions) {
+    if (rv == 0 && schema_is_edition(s)) {
         rv = check_printed(p, text, size);
     }
     free(text);
@@ -421,9 +421,6 @@ void rest_judge(struct service_schema *c)
     codec_scratch_init(&scratch, 0);
     rv = parse(p, &s);
     if (rv == 0 && p->code == 0) {
-        p->editions = schema_is_edition(s);
-        p->big_numbers = (p->format != SCHEMA_PROTOBUF && json_overflows(p->text, p->text_size)) ||
-                         json_overflows(p->extras, strlen(p->extras));
         rv = pack(p, s, &scratch);
         for (uint32_t i = 0; i < p->n_olds && rv == 0 && p->problems.n == 0; i++) {
             p->problem_version = p->olds[i].version;

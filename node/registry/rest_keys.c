@@ -3,7 +3,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "node/fsm/cluster_features.h"
 #include "node/registry/rest_internal.h"
 #include "node/service/admin/mirror_ownership.h"
 #include "node/service/schema/key_json.h"
@@ -238,9 +237,6 @@ static void register_key(struct rest *r)
 /* False: the request has been answered. */
 static bool read_body(struct rest *r)
 {
-    if (!rest_require_since(r, REGISTRY_KEYS_VERSION, "field-level encryption")) {
-        return false;
-    }
     if (r->call->body_size > BODY_MAX_BYTES) {
         rest_fail(r, REST_INVALID_KEY, "a key has at most %u bytes", REGISTRY_KEY_MAX_BYTES);
         return false;

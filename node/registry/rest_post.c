@@ -5,7 +5,6 @@
 #include <strings.h>
 
 #include "node/registry/rest_post.h"
-#include "node/fsm/cluster_features.h"
 #include "proto/base/mutant.h"
 #include "proto/schema/write_rules.h"
 
@@ -315,18 +314,6 @@ static void propose(struct rest *r)
     rest_change(r, &command, registered);
 }
 
-/* What older nodes could not parse in the schema. NULL: nothing. */
-static const char *new_feature_of(const struct rest_post *p)
-{
-    if (p->editions) {
-        return "Protobuf editions";
-    }
-    if (p->sources.n > REGISTRY_REFERENCES_MAX_V7 || p->n_references > REGISTRY_REFERENCES_MAX_V7) {
-        return "schemas with more than 100 references";
-    }
-    return p->loose && p->id != 0 ? "import of loosely written schemas" : NULL;
-}
-
 /* A GUID is derived from its schema, so a request can only repeat it. False: the request has been answered. */
 static bool check_guid(struct rest *r, const uint8_t *identity)
 {
@@ -365,7 +352,6 @@ static void finish_register(struct rest *r)
 {
     const struct registry *all = service_registry(r->service);
     const struct registry_version *same = find_same(r, false);
-    const char *feature = new_feature_of(r->post);
     char rule[WRITE_RULES_WHY_SIZE];
 
     /* All subjects share the ids, and new ones count on from the highest. */
@@ -388,10 +374,7 @@ static void finish_register(struct rest *r)
         answer_register(r, substitute->schema->id, substitute);
         return;
     }
-    if ((!r->call->from_mirror && !rest_check_writable(r)) || (feature != NULL && !rest_require_version(r, feature))) {
-        return;
-    }
-    if (r->post->big_numbers && !rest_require_since(r, REGISTRY_BIG_NUMBERS_VERSION, "schemas with big numbers")) {
+    if (!r->call->from_mirror && !rest_check_writable(r)) {
         return;
     }
     if (r->post->id == 0 && !rest_check_contract(r)) { /* an import brings what its registry has accepted */

@@ -46,8 +46,6 @@ struct rest_post {
     unsigned code; /* enum rest_code; 0: the schema is valid */
     char errmsg[ERRMSG_SIZE];
     bool loose;    /* only older registries take it as a new schema; @errmsg says why */
-    bool editions; /* it is written in a Protobuf edition */
-    bool big_numbers; /* it has a number that nodes before release 0.3.0 cannot parse */
     uint8_t identity[SHA256_SIZE];
     uint8_t lookups[REST_LOOKUPS_MAX][SHA256_SIZE]; /* the identities under which it may be registered already */
     uint32_t n_lookups;

@@ -271,24 +271,10 @@ static bool has_versions(const struct rest *r)
     return false;
 }
 
-/* What older nodes would ignore in @c. NULL: nothing. */
-static const char *new_feature_of(const struct rest *r, const Cairn__Command__SetSchemaRules *c)
-{
-    if (registry_is_context(subject_of(r))) {
-        return "rules for schema contexts";
-    }
-    if (c->mode == REGISTRY_READONLY_OVERRIDE) {
-        return "mode READONLY_OVERRIDE";
-    }
-    return c->normalize == REGISTRY_NORMALIZE_ON ? "setting \"normalize\"" : NULL;
-}
-
 /* False: the request has been answered. */
 static bool may_set(struct rest *r, const Cairn__Command__SetSchemaRules *c)
 {
-    const char *feature = new_feature_of(r, c);
-
-    if ((r->args[0] != NULL && !rest_check_name(r, true)) || (feature != NULL && !rest_require_version(r, feature))) {
+    if (r->args[0] != NULL && !rest_check_name(r, true)) {
         return false;
     }
     if (r->query.force) {

@@ -5,7 +5,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "node/fsm/cluster_features.h"
 #include "node/service/service_internal.h"
 #include "node/shard/coordinator/offsets_server.h"
 
@@ -33,11 +32,7 @@ static int begin_list_offsets(const struct service *s, struct service_part *part
 static int begin_trim(const struct service *s, struct service_part *part)
 {
     const struct metadata_topic *t = metadata_fsm_topic(service_metadata(s), &part->topic_id);
-    int rv = metadata_fsm_require(service_metadata(s), PARTITION_COMMAND_METADATA_VERSION, NULL, NULL);
 
-    if (rv != 0) {
-        return rv;
-    }
     part->op.trim.has_own_retention = t != NULL && topic_follows(&t->mirroring) && !metadata_retention_follows_source(t);
     return t != NULL && (!t->rules.deletes || t->rules.deletion_protected) ? ERR_REFUSED : 0;
 }

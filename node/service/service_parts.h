@@ -11,9 +11,8 @@
 enum service_parts_verb {
     SERVICE_LIST_OFFSETS, /* list_offsets.time_ms */
     SERVICE_EPOCH_END,    /* epoch_end.asked */
-    SERVICE_TRIM,     /* trim.offset. ERR_VERSION: a node is too old to know the command; ERR_REFUSED: cleanup.policy of
-                       * the topic has no "delete" */
-    SERVICE_DESCRIBE, /* describe.leader_only, describe.with_producers: the replica of this node */
+    SERVICE_TRIM,         /* trim.offset. ERR_REFUSED: cleanup.policy of the topic has no "delete" */
+    SERVICE_DESCRIBE,     /* describe.leader_only, describe.with_producers: the replica of this node */
     SERVICE_ELECT_LEADER, /* nothing. It is for service_elect_leaders(), and not for service_parts() */
 };
 

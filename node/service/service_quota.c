@@ -5,7 +5,6 @@
 #include <string.h>
 #include <sys/param.h>
 
-#include "node/fsm/cluster_features.h"
 #include "node/service/service_guard.h"
 #include "proto/auth/host.h"
 #include "proto/base/mutant.h"
@@ -101,21 +100,14 @@ static unsigned find_quotas(struct service *s, const struct service_context *ctx
 {
     const struct access *a = s->ending ? NULL : service_access_state(s);
     const struct service_identity *who = ctx->who;
-    const char *client = who->client_id;
-    char beginning[QUOTA_OLD_CLIENT_SIZE];
     unsigned n = 0;
 
     if (a == NULL || a->tables[ACCESS_QUOTAS].n == 0 || who->proof == SERVICE_PROOF_LOCAL) {
         return 0;
     }
-    /* While quotas cannot name long ids, they name their beginning. Each id still has a bucket of its own. */
-    if (metadata_fsm_version(service_metadata(s)) < ACCESS_LONG_CLIENTS_VERSION) {
-        snprintf(beginning, sizeof beginning, "%.*s", (int)sizeof beginning - 1, who->client_id);
-        client = beginning;
-    }
     host_of(ctx->address, host);
     for (int i = 0; i < 2; i++) {
-        quotas[n] = i == 0 ? quota_of_client(a, who, client, kind) : quota_of_host(a, host, kind);
+        quotas[n] = i == 0 ? quota_of_client(a, who, who->client_id, kind) : quota_of_host(a, host, kind);
         n += quotas[n] != NULL;
     }
     return n;

@@ -4,7 +4,6 @@
 #include <string.h>
 #include <sys/param.h>
 
-#include "node/fsm/cluster_features.h"
 #include "node/fsm/metadata/cluster_config.h"
 #include "node/fsm/metadata/partition_hold.h"
 #include "node/service/service_internal.h"
@@ -27,8 +26,7 @@ struct redirect {
 
 bool read_replica_enabled(const struct metadata_fsm *m)
 {
-    return metadata_fsm_version(m) >= FOLLOWER_FETCH_VERSION &&
-           cluster_config_number(m, CLUSTER_CONFIG_FOLLOWER_FETCH) != 0;
+    return cluster_config_number(m, CLUSTER_CONFIG_FOLLOWER_FETCH) != 0;
 }
 
 static bool is_in_rack(const struct service *s, uint32_t node, const char *rack)

@@ -34,8 +34,7 @@ struct log_directory {
     struct wal_budget budget;
     bool is_auto; /* its limit follows the size of its file system */
     _Atomic uint32_t tiered_replicas;
-    _Atomic uint64_t extract_bytes[SHARDS_MAX]; /* these two: partition/extract_room.h */
-    _Atomic bool is_rewriting;
+    _Atomic bool is_rewriting;            /* a shard has taken its turn: partition/pass_room.h */
     _Atomic uint64_t compacting_until_ms; /* a pass runs, or the cleaner is about to free what it has replaced */
 };
 

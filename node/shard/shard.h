@@ -89,7 +89,7 @@ void shards_receive(struct shards *set, uint32_t node, uint64_t group, const uin
 void shards_node_died(struct shards *set, uint32_t node, bool is_sure);
 /* What is known of the other nodes (group_host_nodes()). Returns false if the loop of a shard stands still. Hub thread.
  */
-bool shards_nodes(struct shards *set, const struct transport_life *nodes, size_t n, bool by_nodes);
+bool shards_nodes(struct shards *set, const struct transport_life *nodes, size_t n);
 /* Hand every leadership that this node has to the voter on @node, where there is one (0: to any voter). A group that
  * is handing over already is left alone. Hub thread; fire and forget. */
 void shards_hand_over(struct shards *set, uint32_t node);

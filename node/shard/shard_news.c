@@ -69,7 +69,6 @@ void shards_node_died(struct shards *set, uint32_t node, bool is_sure)
 struct nodes_news {
     struct env_message message;
     struct shard *shard;
-    bool by_nodes;
     size_t n;
     struct transport_life nodes[];
 };
@@ -98,38 +97,38 @@ static void nodes_told(struct env_message *message)
 {
     struct nodes_news *news = container_of(message, struct nodes_news, message);
     news->shard->worked_ms = env_now_ms(news->shard->env);
-    group_host_nodes(news->shard->host, news->nodes, news->n, news->by_nodes);
+    group_host_nodes(news->shard->host, news->nodes, news->n);
     disk_watch_tick(news->shard);
     news->shard->asked_ms = 0;
     free(news);
 }
 
-static void tell_nodes(struct shard *shard, const struct transport_life *nodes, size_t n, bool by_nodes)
+static void tell_nodes(struct shard *shard, const struct transport_life *nodes, size_t n)
 {
     struct nodes_news *news = malloc(sizeof *news + n * sizeof *nodes);
     if (news == NULL) {
         return; /* told the next time */
     }
-    *news = (struct nodes_news){.message.run = nodes_told, .shard = shard, .by_nodes = by_nodes, .n = n};
+    *news = (struct nodes_news){.message.run = nodes_told, .shard = shard, .n = n};
     memcpy(news->nodes, nodes, n * sizeof *nodes);
     shard->asked_ms = env_now_ms(shard->set->env);
     env_post(shard->env, &news->message);
 }
 
-bool shards_nodes(struct shards *set, const struct transport_life *nodes, size_t n, bool by_nodes)
+bool shards_nodes(struct shards *set, const struct transport_life *nodes, size_t n)
 {
     uint64_t now_ms = env_now_ms(set->env);
     bool move = true;
 
     shards_send_incoming(set);
-    group_host_nodes(set->shards[0]->host, nodes, n, by_nodes);
+    group_host_nodes(set->shards[0]->host, nodes, n);
     disk_watch_tick(set->shards[0]);
     for (uint32_t i = 1; i < set->count; i++) {
         uint64_t asked_ms = set->shards[i]->asked_ms;
         uint64_t worked_ms = MUTANT(SLOW_SHARD_COUNTS_AS_HUNG) ? 0 : set->shards[i]->worked_ms;
         set->shards[i]->disk.blocked_ticks++;
         if (asked_ms == 0) {
-            tell_nodes(set->shards[i], nodes, n, by_nodes);
+            tell_nodes(set->shards[i], nodes, n);
         } else if (now_ms >= MAX(asked_ms, worked_ms) + SHARD_STILL_MS || now_ms >= asked_ms + ENV_PROGRESS_MAX_MS) {
             move = false;
         }

@@ -26,7 +26,7 @@ static int open_log(const struct shards_params *params, struct shard *shard, uin
         .size_max_bytes = shard->directory->budget.max_bytes,
         .budget = &shard->directory->budget,
         .reserve_bytes = params->log_reserve_bytes,
-        .keeps_rotten = params->repairs != NULL,
+        .keeps_rotten = true,
         .tuning = params->log_tuning,
         .disk = params->logs[shard->id].disk,
         .cache_max_bytes = params->cache_max_bytes,

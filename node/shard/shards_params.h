@@ -33,9 +33,6 @@ struct shards_params {
     uint32_t crowd_groups;           /* see struct group_host_params */
     const struct group_clock *clock; /* gives entries their time; the caller keeps it until the shards are closed */
     struct group_snapshot_limits snapshots;
-    const _Atomic bool *snapshots_allowed; /* see struct group_host_params */
-    const _Atomic bool *segments_allowed;
-    const _Atomic(enum group_repairs) *repairs;
     const struct coordinator_config *groups; /* settings of consumer groups; copied; NULL: the defaults */
     uint64_t replay_bytes_per_s;             /* see replay.h; 0: no limit */
     uint32_t inspect_workers;                /* for each shard, see inspect.h; 0: one */

@@ -57,7 +57,7 @@ void document_log_dirs(const Cairn__Native__ClusterStatusResponse *own, struct d
     out->n = 0;
     for (size_t i = 0; i < own->n_shards && out->n < DOCUMENT_LOG_DIRS_MAX; i++) {
         char *path = own->shards[i]->log_dir;
-        bool skip = path[0] == '\0'; /* an older program does not tell it */
+        bool skip = false;
 
         for (size_t k = 0; k < out->n; k++) {
             skip |= strcmp(out->dirs[k].path, path) == 0;

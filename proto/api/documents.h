@@ -12,7 +12,7 @@ Cairn__Native__NodeLog document_log(const Cairn__Native__ClusterStatusResponse *
 
 #define DOCUMENT_LOG_DIRS_MAX 16
 struct document_log_dirs {
-    size_t n; /* 0: the node runs an older program */
+    size_t n;
     Cairn__Native__LogDir dirs[DOCUMENT_LOG_DIRS_MAX];
     Cairn__Native__LogDir *pointers[DOCUMENT_LOG_DIRS_MAX];
     Cairn__Native__NodeLog logs[DOCUMENT_LOG_DIRS_MAX];

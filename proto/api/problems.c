@@ -100,7 +100,7 @@ static bool has_word(const char *words, const char *word)
     return false;
 }
 
-/* A finding names its node and its consumer group only in its text. That also holds for the nodes of older releases.
+/* A finding names its node and its consumer group only in its text.
  * 0: it names no node. */
 static unsigned long node_of(const Finding *f)
 {

@@ -6,10 +6,6 @@
 
 #include "proto/native/console.pb-c.h"
 
-#define SEARCH_OLD_NODES_WARNING                                                                                       \
-    "matches may be missing, because some nodes run a release before 0.3.0. They decode only with the subjects "       \
-    "TOPIC-key and TOPIC-value, and do not report what they cannot read"
-
 #define SEARCH_MIRROR_WARNING                                                                                          \
     "records may be decoded with the wrong schema, because the topic's mirror does not copy schemas and an id may "    \
     "name another schema here"

@@ -12,7 +12,7 @@
 #include "proto/bucket/object_name.h"
 
 #define OBJECT_VERSION 2           /* of encrypted objects */
-#define OBJECT_VERSION_PLAINTEXT 1 /* so that older programs still read the others */
+#define OBJECT_VERSION_PLAINTEXT 1 /* of objects that are not encrypted */
 #define OBJECT_MAGIC "CAIRNOBJ"
 #define OBJECT_TRAILER_SIZE 48
 #define OBJECT_SIZE_MAX (64u << 20)   /* so that no multipart upload is needed */

@@ -38,7 +38,7 @@ enum probe_outcome {
     PROBE_OTHER_LISTENER,
     /* A node says the rest of its own listener, by comparison with its peers. */
     PROBE_WRONG_CERTIFICATE, /* its certificate lacks the advertised host, and clients fail */
-    PROBE_HOST_NOT_NAMED,    /* the same, but it is no failure. Nodes of release 0.5.0 compare this */
+    PROBE_HOST_NOT_NAMED,    /* the same, but it is no failure. Only release 0.8.0 announces it */
     PROBE_NO_DESCRIPTORS,
     PROBE_NO_LISTENER,
     PROBE_LOOPBACK,

@@ -193,12 +193,11 @@ void merge_cover(struct merge_coverage *c, const uint64_t *covered)
         return;
     }
     c->covered |= *covered;
-    c->is_unknown |= *covered == 0;
 }
 
 bool merge_lacks_coordinator(const struct merge_coverage *c)
 {
-    return !c->is_unknown && c->covered != 0 && c->covered != UINT64_MAX;
+    return c->covered != 0 && c->covered != UINT64_MAX;
 }
 
 uint32_t merge_silent(const struct merge_coverage *c)
@@ -424,7 +423,7 @@ static bool add_not_asked(Cairn__Native__SurveyResponse *whole, uint32_t node, c
     return add_finding(whole, SEVERITY_WARNING, "node_not_asked", why, fix);
 }
 
-/* Only the settings that both nodes use count. Older nodes send none. */
+/* Only the settings that both nodes use count. */
 static bool compare_token_settings(Cairn__Native__SurveyResponse *whole, const Cairn__Native__SurveyResponse *part)
 {
     bool ok = true;

@@ -35,7 +35,6 @@ size_t message_page(void *message, const char *list, size_t skip, size_t limit);
 struct merge_coverage {
     uint64_t covered; /* see ListGroupsResponse */
     uint32_t silent;  /* nodes without an answer */
-    bool is_unknown;  /* an older node does not report which ones it has listed */
 };
 
 /* Count one node. @covered NULL: it has not answered. */

@@ -66,11 +66,6 @@ void field_filter_free(struct field_filter *f)
     free(f);
 }
 
-bool field_filter_is_extended(const struct field_filter *f)
-{
-    return f->extended;
-}
-
 unsigned field_filter_ambiguous_words(const struct field_filter *f, const char *const **paths)
 {
     *paths = f->words;

@@ -20,8 +20,6 @@
 #define FIELD_FILTER_REGEXES_MAX 8
 #define FIELD_FILTER_WORDS_MAX 15
 #define FIELD_FILTER_REGEX_MAX_BYTES 512
-#define FIELD_FILTER_UNTIL_UPGRADED                                                                                    \
-    "Until all nodes are upgraded, give each condition as a filter of its own, without quotes, as in items.0.price>5"
 
 struct field_filter;
 
@@ -37,8 +35,6 @@ int field_filter_resolve(struct field_filter **f, uint64_t present) MUST_USE;
 int field_filter_compile(struct field_filter *f, char *errmsg) MUST_USE;
 void field_filter_free(struct field_filter *f); /* NULL is allowed */
 
-/* Whether a release before 0.3.0 would misread it. */
-bool field_filter_is_extended(const struct field_filter *f);
 bool field_filter_has_regex(const struct field_filter *f);
 
 struct field_value {

@@ -66,7 +66,6 @@ struct field_filter {
     struct filter_condition *conditions[FIELD_FILTER_CONDITIONS_MAX];
     unsigned n_conditions;
     unsigned n_regexes;
-    bool extended;
     bool has_negation;
     size_t n_clauses;
     struct filter_clause clauses[];

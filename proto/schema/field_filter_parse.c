@@ -645,7 +645,6 @@ static int parse_clause(struct field_filter *f, const char *text, struct filter_
             return ERR_INVALID;
         }
     }
-    f->extended |= clause->root != NULL && !p.is_literal;
     clause->literal_has_own_path = p.first_path_end != text + strcspn(text, LITERAL_SIGNS);
     clause->bits = (1ull << f->n_conditions) - (1ull << first);
     return 0;

@@ -167,16 +167,3 @@ bool json_exact_equal(const json_t *a, const json_t *b, size_t *steps)
     }
     return equal;
 }
-
-bool json_overflows(const char *text, size_t size)
-{
-    json_error_t error;
-
-    if (find_big((struct text){text, size}, 0) == size) {
-        return false;
-    }
-    json_t *json = json_loadb(text, size, JSON_DECODE_ANY | JSON_ALLOW_NUL, &error);
-    bool overflows = json == NULL && json_error_code(&error) == json_error_numeric_overflow;
-    json_decref(json);
-    return overflows;
-}

@@ -9,7 +9,5 @@
 json_t *json_exact_load(const char *text, size_t size, size_t flags, json_error_t *error);
 /* As json_equal(), but numbers are equal if their values are, such as 1 and 1.0. Adds the work to *@steps. */
 bool json_exact_equal(const json_t *a, const json_t *b, size_t *steps);
-/* Whether json_loadb() refuses @text because one of its numbers is too large. */
-bool json_overflows(const char *text, size_t size);
 
 #endif

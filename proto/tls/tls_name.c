@@ -62,7 +62,6 @@ struct trial {
     const char *spelling; /* for {DN} */
     const char *mistake; /* in the rule; NULL: none */
     bool fits;
-    bool uses_first;
     char *out;
     size_t size;
     size_t length; /* of the result; it may be larger than @size */
@@ -118,7 +117,6 @@ static void expand(struct trial *t, struct span pattern)
         if (wrong) {
             t->mistake = "after => a part is written as {CN}, {CN:lower}, {CN:first} or {CN:first:lower}";
         }
-        t->uses_first = t->uses_first || first;
         if (!same_word(key, span_of("DN"))) {
             unsigned n = find(t->name, key, NULL, &value);
             t->fits = t->fits && (n == 1 || (n > 1 && first));
@@ -154,16 +152,6 @@ int tls_rules_check(const char *rules, char *errmsg)
         }
     }
     return 0;
-}
-
-bool tls_rules_use_first(const char *rules)
-{
-    struct trial t = {.name = "", .spelling = ""};
-
-    for (struct span rest = span_of(rules); rest.more;) {
-        try_rule(&t, cut(&rest, ";"));
-    }
-    return t.uses_first;
 }
 
 bool tls_name_map(const char *rules, const char *name, char *principal, size_t size)

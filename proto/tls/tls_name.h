@@ -18,7 +18,6 @@
 
 /* Errors: ERR_INVALID_CONFIG with @errmsg. */
 int tls_rules_check(const char *rules, char *errmsg) MUST_USE;
-bool tls_rules_use_first(const char *rules);
 /* False: no rule fits, or the principal is empty or needs more than @size bytes. */
 bool tls_name_map(const char *rules, const char *name, char *principal, size_t size) MUST_USE;
 /* The same, but {DN} is @spelling: another way to write @name. */

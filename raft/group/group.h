@@ -41,8 +41,6 @@ static inline bool group_log_is_sealed(uint64_t log)
     return (log >> GROUP_ID_BITS & 0x3ff) != 0;
 }
 
-/* Whether all nodes know the messages that repair entries. If not, a replica with a rotten entry is stopped. */
-enum group_repairs { GROUP_REPAIRS_UNKNOWN, GROUP_REPAIRS_NO, GROUP_REPAIRS_YES, GROUP_REPAIRS_EXTRACTS /* too */ };
 /* The log with its extract (extract.h) has that bit, and one more. */
 #define GROUP_EXTRACT_LOG (UINT64_C(3) << 62)
 
@@ -65,7 +63,7 @@ struct group_clock {
 struct group_snapshot_limits {
     uint32_t min_bytes;     /* GROUP_SNAPSHOT_MIN_BYTES */
     uint32_t state_percent; /* of the last state's size; GROUP_SNAPSHOT_STATE_PERCENT */
-    uint32_t segment_bytes; /* of an extract (extract.h); GROUP_SEGMENT_SNAPSHOTS times @min_bytes. UINT32_MAX: none */
+    uint32_t segment_bytes; /* of an extract (extract.h); GROUP_SEGMENT_SNAPSHOTS times @min_bytes */
     bool always_merges;     /* for simulations: copy extracts range by range even if there is room */
 };
 #define GROUP_SEGMENT_SNAPSHOTS 16u
@@ -87,10 +85,6 @@ struct group_host_params {
     const struct group_clock *clock; /* NULL: the wall clock */
     struct group_throttle *throttle; /* of bulk copies (copy.h); NULL: none */
     struct group_snapshot_limits snapshots;
-    /* Whether snapshots may be taken and logs cut: older programs cannot read such a log. NULL: they may. */
-    const _Atomic bool *snapshots_allowed;
-    const _Atomic bool *segments_allowed;       /* the same for extracts in segments. NULL: they are not */
-    const _Atomic(enum group_repairs) *repairs; /* NULL: no */
     /* Queue a message for a peer (transport_send, or a mailbox to the loop that has the links). Everything is borrowed
      * for the call. An error means that the message was dropped. */
     int (*send)(void *data, uint32_t node, bool urgent, uint64_t group, const uint8_t *header, size_t size,
@@ -116,9 +110,8 @@ void group_host_receive(struct group_host *host, uint32_t node, uint64_t group, 
 /* The process that ran as @node has ended. Groups whose leader was there elect a new one at once. If this is not sure, they
  * only vote for other replicas that stand. */
 void group_host_node_died(struct group_host *host, uint32_t node, bool is_sure);
-/* What is known of the other nodes. Call it every TRANSPORT_SIGNAL_MS. @by_nodes: the programs of all nodes go by it.
- * While some do not, it is ignored. */
-void group_host_nodes(struct group_host *host, const struct transport_life *nodes, size_t n, bool by_nodes);
+/* What is known of the other nodes. Call it every TRANSPORT_SIGNAL_MS. */
+void group_host_nodes(struct group_host *host, const struct transport_life *nodes, size_t n);
 /* How much space the shard log has, as its owner judges it. Followers tell it to their leaders. */
 enum group_space { GROUP_SPACE_ENOUGH, GROUP_SPACE_SHORT, GROUP_SPACE_NEARLY_FULL };
 void group_host_space(struct group_host *host, enum group_space space);

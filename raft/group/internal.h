@@ -179,7 +179,6 @@ struct group_extracts {
     uint8_t *note;   /* of @now */
     uint64_t print;  /* of @now. Extracts with the same index and print have the same entries */
     uint64_t ticket; /* of the extract that is being written */
-    uint64_t unlimited_ticket; /* see group_extract_exceed_limit() */
     struct extract_source source;
     struct extract_merge merge;
     int64_t time_ms;         /* of the last batch that was added */
@@ -347,17 +346,17 @@ enum word_type {
     WORD_ASLEEP,      /* the sender has the same log, and sleeps */
     WORD_ASK_CLEANED,
     WORD_CLEANED, /* @last is the sender's group_cleaned() */
-    WORD_LED,     /* to a candidate: the sender has a leader that lives. Older programs ignore it, and the next */
+    WORD_LED,     /* to a candidate: the sender has a leader that lives */
     WORD_ACKED,   /* the receiver has acknowledged the committed entry @last, which is of @term (0: not known) */
     WORD_READERS, /* this follower has readers, and its commit index is @last */
     WORD_NO_READERS,
     WORD_APPLIED, /* the answer to WORD_READERS: the leader has applied the entry @last */
-    WORD_OPENED,  /* this founder of a new group takes messages from now on. Older programs ignore it, and the next */
+    WORD_OPENED,  /* this founder of a new group takes messages from now on */
     WORD_NO_ROOM, /* this follower's log is full. The leader answers with these three: */
     WORD_START,   /* @last is its group_ops.start() */
     WORD_EXTRACT, /* its extract stands for the entries up to @last */
     WORD_FLOOR,   /* no sealed file below the number @last is needed */
-    WORD_LOST     /* the node of @from says that this replica never answers again. Older programs ignore it */
+    WORD_LOST     /* the node of @from says that this replica never answers again */
 };
 struct word {
     uint8_t type;
@@ -381,7 +380,6 @@ struct group_host {
     uint64_t voted_ms;    /* when a group last stood, or was asked for its vote */
     struct transport_life nodes[TRANSPORT_PEERS_MAX]; /* what is known of the other nodes */
     size_t nodes_n;
-    bool by_nodes; /* the programs of all nodes go by it */
     bool degraded;           /* resign.c */
     uint32_t degraded_ticks; /* since it became so, or another node recovered */
     uint64_t late_ms;        /* when a leader last found its commits late; 0: never */
@@ -422,7 +420,6 @@ struct group_host {
         uint64_t until_ms; /* ... unless it stores no piece until then */
     } extracting;
     struct list refused; /* user reads beyond the commit index: answered in the hook */
-    bool has_snapshots;  /* a start has found one, so the cluster allows them */
     uint32_t outstanding; /* unfinished writes and reads; the host is freed when there are none */
     bool closed;
 

@@ -16,9 +16,9 @@
  * entry. */
 #define TRIAL_BYTES 2048
 
-/* In a follower's answers: its log is full. libraft ignores this field, and older programs send 0. */
+/* In a follower's answers: its log is full. libraft ignores this field. */
 #define CAPACITY_FULL 1
-#define CAPACITY_SHORT 2 /* these two: enum group_space. To older programs they mean "not full" */
+#define CAPACITY_SHORT 2 /* these two: enum group_space */
 #define CAPACITY_NEARLY_FULL 3
 
 /* Whether @peer is a member, and this replica still leads in the term in which its core asked for the entries. */

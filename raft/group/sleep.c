@@ -62,9 +62,9 @@ static bool may_sleep(struct group *g)
 {
     uint64_t after_ms = host_is_crowded(g->host) ? SLEEP_CROWDED_AFTER_MS : SLEEP_AFTER_MS;
 
-    return g->host->by_nodes && !g->wakeful && group_still_leads(g) && g->ready &&
-           g->host->now_ms - g->worked_ms >= after_ms && core_transferee(g->core) == 0 &&
-           g->host->now_ms >= g->snapshots.held_ms && is_idle(g) && members_need_no_heartbeat(g, member_has_all);
+    return !g->wakeful && group_still_leads(g) && g->ready && g->host->now_ms - g->worked_ms >= after_ms &&
+           core_transferee(g->core) == 0 && g->host->now_ms >= g->snapshots.held_ms && is_idle(g) &&
+           members_need_no_heartbeat(g, member_has_all);
 }
 
 /* The leader sleeps when everybody on a living node does. */
@@ -140,8 +140,7 @@ void sleep_answered(struct group *g, const struct word *word)
 
 bool host_is_crowded(const struct group_host *host)
 {
-    return host->by_nodes &&
-           host->table.n >= (host->params.crowd_groups != 0 ? host->params.crowd_groups : CROWD_GROUPS);
+    return host->table.n >= (host->params.crowd_groups != 0 ? host->params.crowd_groups : CROWD_GROUPS);
 }
 
 void lull_end(struct group *g)

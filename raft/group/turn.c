@@ -85,7 +85,7 @@ void group_timer(struct group *g)
     }
     if (!g->asleep && !lull_lasts(g) && core_timeout_ms(g->core) <= host->now_ms && !words_ask_leader(g) &&
         !resign_skips_tick(g)) {
-        if (host->by_nodes && nodes_majority_lives(g)) {
+        if (nodes_majority_lives(g)) {
             core_keep_leading(g->core); /* on a busy machine answers are late */
         }
         rv = core_tick(g->core);

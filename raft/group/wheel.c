@@ -154,7 +154,7 @@ static void on_tick(struct timer *timer)
     adapt_pace(host);
     /* After a stall, do not fire timers yet: first handle the messages that peers sent during it. They are still in the
      * sockets. But on a slow machine every tick may follow a stall, and leaders must still send heartbeats. */
-    host->skipped = (wheel_stalled(host) || host->grace) && (!host->skipped || !host->by_nodes);
+    host->skipped = (wheel_stalled(host) || host->grace) && !host->skipped;
     host->grace = false;
     host->ticked_ms = host->now_ms;
     if (host->skipped) {

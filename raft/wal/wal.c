@@ -386,14 +386,6 @@ bool wal_fits_in_reserve(const struct wal *wal, enum wal_share share, uint64_t b
     return accepts(wal, reserve_beyond(wal, share), wal_budget_usage(wal).queued_bytes + bytes, false) == 0;
 }
 
-uint64_t wal_room_bytes(const struct wal *wal, enum wal_share share)
-{
-    struct wal_space space;
-
-    space_of(wal, reserve_beyond(wal, share), wal_budget_usage(wal).queued_bytes, false, &space);
-    return space.limit_bytes - MIN(space.limit_bytes, space.used_bytes - space.dead_bytes);
-}
-
 bool wal_disk_has_room(const struct wal *wal, uint64_t bytes)
 {
     return bytes + wal_budget_usage(wal).queued_bytes + wal->params.reserve_bytes <= writable_bytes(wal);

@@ -181,8 +181,6 @@ int wal_accepts(const struct wal *wal) MUST_USE;
 /* The same for writes that may use a share of the reserve. */
 int wal_accepts_in_reserve(const struct wal *wal, enum wal_share share) MUST_USE;
 bool wal_fits_in_reserve(const struct wal *wal, enum wal_share share, uint64_t bytes);
-/* How much such writes could add, once the cleaner has freed all dead bytes. */
-uint64_t wal_room_bytes(const struct wal *wal, enum wal_share share);
 /* Whether the disk could take @bytes more and keep its reserve, whatever the size limit is. */
 bool wal_disk_has_room(const struct wal *wal, uint64_t bytes);
 /* Whether a follower that may still write batches can add @bytes in one step, and leave the disk room to free space. */

@@ -41,7 +41,7 @@ struct wal_disk_file {
     uint64_t generation; /* random, new for each use of the file */
     uint64_t prev_sequence; /* the last valid flush of the previous file; replay of that file stops there */
     uint32_t prev_crc;
-    uint32_t renames_tocs; /* 1: its writer leaves no unfinished table of contents. Older programs ignore it */
+    uint32_t renames_tocs; /* 1: its writer leaves no unfinished table of contents */
     uint64_t reserved2[7];
     uint32_t reserved3;
     uint32_t crc; /* of everything before it */
@@ -152,7 +152,7 @@ static_assert(sizeof(struct wal_disk_live) == 24, "on disk");
  *   toc-<sequence>.log = wal_disk_toc | its wal_disk_spans | a wal_disk_place for each of their entries, in order
  *
  * It says which entries are in the file and where, so that a start need not read the file. If it is missing, damaged or
- * does not fit the file, the file itself is read. So older programs can ignore it. */
+ * does not fit the file, the file itself is read. */
 
 #define WAL_TOC_TEMPORARY "toc.tmp" /* until it is durable */
 #define WAL_TOC_MAGIC 0x31304f4354574e43ull /* "CNWTCO01" */
@@ -196,7 +196,7 @@ static_assert(sizeof(struct wal_disk_place) == 8, "on disk");
  *   pages-<sequence>.log = packed pages | the same again
  *
  * It says what all tables of contents say together, sorted by group. If anything is wrong with it, a start reads these
- * instead. So older programs can ignore it, too. */
+ * instead. */
 
 #define WAL_INDEX_MAGIC 0x3130584449574e43ull /* "CNWIDX01" */
 
@@ -258,7 +258,7 @@ static_assert(sizeof(struct wal_disk_page_file) == 16, "on disk");
 /* ---- the witness -------------------------------------------------------------------------------------------------
  *
  * The file `witness` says how far the log had come a moment ago. If it is missing, damaged or old, it proves less, but
- * nothing wrong. So older programs can ignore it, too. */
+ * nothing wrong. */
 
 #define WAL_WITNESS_MAGIC 0x3130544957574e43ull /* "CNWWIT01" */
 

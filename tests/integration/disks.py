@@ -239,7 +239,7 @@ def try_fsck(env, node):
                                 ([witness], 1, "witness"),
                                 ([starts], 1, "starts"), ([(log, 30)], 1, "header of the file"),
                                 ([(log, 4096 + 30)], 1, "a checkpoint"), ([(log, at)], 1, "a record"),
-                                ([(log, at)], 1, "before cluster version 7"), ([(log, at)], 1, "the replica stops"),
+                                ([(log, at)], 1, "the replica stops"),
                                 ([(log, flush)], 1, "the replica of group"), ([(log, flush + 100)], 1, "list of groups"),
                                 ([(log, flush), (log, flush + 100)], 1, "All replicas")):
         for spot in spots:

@@ -240,7 +240,7 @@ def cluster(t):
             "downgrade --feature share.version=1 --unsafe",
             "disable --feature group.version",
         ):
-            t.run(f"features @ {change} {dry}", "cairn cluster upgrade --finalize", status=1)
+            t.run(f"features @ {change} {dry}", "the levels of features cannot be changed", status=1)
 
 
 def lost_node(t):

@@ -142,7 +142,7 @@ struct Real {
         r.number = number;
         r.version_2 = is(JAVA_4) || verb == TXN_INIT || verb == TXN_EXPIRED;
         r.asks_again = r.is_old = is(LIBRDKAFKA);
-        r.reserves = r.defers = true;
+        r.defers = true;
         r.partitions = p.partitions;
         r.n_partitions = p.n_partitions;
         r.group = p.n_groups > 0 ? group : nullptr;

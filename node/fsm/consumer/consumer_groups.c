@@ -507,51 +507,7 @@ struct entry *consumer_groups_entry(Cairn__Command__ConsumerGroupCommand *comman
     struct entry *entry;
     struct buf *buf;
     size_t size;
-    /* Older programs must understand what they know. */
-    command->version = command->kind_case >= CAIRN__COMMAND__CONSUMER_GROUP_COMMAND__KIND_PEND ? 2 : 1;
-    if (command->kind_case == CAIRN__COMMAND__CONSUMER_GROUP_COMMAND__KIND_SAVE && command->save->managed) {
-        command->version = strcmp(command->save->protocol_type, CONSUMER_TYPE_STREAMS) == 0 ? 9 : 3;
-    }
-    if (command->kind_case == CAIRN__COMMAND__CONSUMER_GROUP_COMMAND__KIND_PEND && command->pend->ordered) {
-        command->version = 4;
-    }
-    if (command->kind_case == CAIRN__COMMAND__CONSUMER_GROUP_COMMAND__KIND_ENABLE_OFFSETS_LOG) {
-        command->version = 5;
-    }
-    if (command->kind_case == CAIRN__COMMAND__CONSUMER_GROUP_COMMAND__KIND_LOSS) {
-        command->version = 6;
-    }
-    if (command->kind_case == CAIRN__COMMAND__CONSUMER_GROUP_COMMAND__KIND_IMPORT_OFFSETS) {
-        command->version = 7;
-    }
-    if (command->kind_case == CAIRN__COMMAND__CONSUMER_GROUP_COMMAND__KIND_TOPIC_NAMES) {
-        command->version = 8;
-    }
-    if (command->kind_case == CAIRN__COMMAND__CONSUMER_GROUP_COMMAND__KIND_RESTART) {
-        command->version = 9;
-    }
-    if (command->kind_case == CAIRN__COMMAND__CONSUMER_GROUP_COMMAND__KIND_ERASE_ROUND) {
-        command->version = 10;
-    }
-    if ((command->kind_case == CAIRN__COMMAND__CONSUMER_GROUP_COMMAND__KIND_PEND && command->pend->commits_previous) ||
-        (command->kind_case == CAIRN__COMMAND__CONSUMER_GROUP_COMMAND__KIND_SAVE_TRANSACTION &&
-         command->save_transaction->n_reserved_partitions + command->save_transaction->n_reserved_groups > 0)) {
-        command->version = 10;
-    }
-    if (command->kind_case == CAIRN__COMMAND__CONSUMER_GROUP_COMMAND__KIND_FORGET_TRANSACTION &&
-        command->forget_transaction->early_ms != 0) {
-        command->version = 10;
-    }
-    if (command->kind_case == CAIRN__COMMAND__CONSUMER_GROUP_COMMAND__KIND_EXPIRE && command->expire->n_kept > 0) {
-        command->version = 11;
-    }
-    if (command->kind_case == CAIRN__COMMAND__CONSUMER_GROUP_COMMAND__KIND_SAVE_TRANSACTION &&
-        command->save_transaction->n_deferred > 0) {
-        command->version = 12;
-    }
-    if (command->kind_case == CAIRN__COMMAND__CONSUMER_GROUP_COMMAND__KIND_UPTIME) {
-        command->version = 13;
-    }
+    command->version = CONSUMER_COMMON_VERSION;
     size = cairn__command__consumer_group_command__get_packed_size(command);
     if (size > ENTRY_PAYLOAD_MAX) {
         return NULL;

@@ -4,6 +4,7 @@
 #define CAIRN_FSM_CONSUMER_LIMITS_H
 
 #define CONSUMER_COMMAND_VERSION 13 /* newest command version that this program knows */
+#define CONSUMER_COMMON_VERSION 13  /* ... and that every supported release knows */
 /* bytes: group ids, protocol types and names, instance, rack and client ids. The longest string of Kafka's protocol */
 #define CONSUMER_NAME_MAX 32767
 #define CONSUMER_SHORT_NAME_MAX 249          /* bytes: topic names, and the beginning of a member id */

@@ -77,7 +77,6 @@ struct coordinator_request {
     uint8_t migration; /* COORDINATOR_NO_UPGRADE and COORDINATOR_NO_DOWNGRADE */
     uint64_t revision; /* of the caller's metadata */
     struct topic_table replaced; /* the topics that have taken their names over from others. Borrowed; may be empty */
-    bool saves_restarts;         /* the cluster has GROUP_RESTART_VERSION */
     uint32_t connection;         /* a hash of the client's host and port; 0: it has none */
     struct coordinator_lookup *lookup; /* answer; NULL in a new request */
     uint64_t save;    /* used by the coordinator: the answer waits until this change of the group is saved */
@@ -253,7 +252,6 @@ struct coordinator_commit {
     /* TxnOffsetCommit: the offsets count when this transaction does. Its coordinator has confirmed that it is open.
      * ERR_TRANSACTION_STATE: it has ended since. */
     bool pends;
-    bool ordered; /* the cluster has CONSUMER_ORDERED_METADATA_VERSION */
     int64_t producer_id;
     int64_t number;
     bool commits_previous; /* see ConsumerGroupPend */
@@ -455,7 +453,6 @@ void coordinator_expire_unread(struct coordinator *c, const struct coordinator_t
  * caller knows the configs. */
 struct coordinator_kept {
     bool known;    /* false: nothing expires */
-    bool by_topic; /* false: the cluster's version is too old for that, so these groups keep all their offsets */
     uint32_t n;
     struct coordinator_kept_topic {
         struct uuid id;

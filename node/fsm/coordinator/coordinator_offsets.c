@@ -167,7 +167,7 @@ static int propose_commit(struct coordinator *c, struct coordinator_commit *r, b
         pend.commit = &commit;
         pend.producer_id = r->producer_id;
         pend.number = r->number;
-        pend.ordered = r->ordered;
+        pend.ordered = true;
         pend.commits_previous = r->commits_previous;
         command.kind_case = CAIRN__COMMAND__CONSUMER_GROUP_COMMAND__KIND_PEND;
         command.pend = &pend;
@@ -509,7 +509,7 @@ void coordinator_expire(struct coordinator *c)
         return;
     }
     size_t n_watched = list_empty_watched(c, NULL);
-    expire.spared = calloc(n_watched + CONSUMER_EXPIRE_SPARED_MAX + c->kept.n, sizeof expire.spared[0]);
+    expire.spared = calloc(n_watched + CONSUMER_EXPIRE_SPARED_MAX, sizeof expire.spared[0]);
     expire.kept = calloc((size_t)c->kept.n + 1, sizeof expire.kept[0]);
     kept = calloc((size_t)c->kept.n + 1, sizeof *kept);
     if (expire.spared == NULL || expire.kept == NULL || kept == NULL) {
@@ -530,14 +530,10 @@ void coordinator_expire(struct coordinator *c)
         if (!is_empty_group(c, t->group)) {
             continue;
         }
-        if (c->kept.by_topic) {
-            cairn__command__kept_offsets__init(&kept[i]);
-            kept[i].group = t->group;
-            kept[i].topic_id = topic_bytes(&t->id);
-            expire.kept[expire.n_kept++] = &kept[i];
-        } else {
-            expire.spared[expire.n_spared++] = t->group;
-        }
+        cairn__command__kept_offsets__init(&kept[i]);
+        kept[i].group = t->group;
+        kept[i].topic_id = topic_bytes(&t->id);
+        expire.kept[expire.n_kept++] = &kept[i];
     }
     expire.retention_ms = c->config.offset_retention_ms;
     command.kind_case = CAIRN__COMMAND__CONSUMER_GROUP_COMMAND__KIND_EXPIRE;

@@ -137,7 +137,7 @@ bool group_starts_over(const struct coordinator *c, const struct saved_group *g,
            row->replaced_index > g->restart_revision && (uint32_t)part->partition < row->n_partitions;
 }
 
-static void restart_members(struct coordinator *c, struct live_group *g, bool saves_restarts, bool *found)
+static void restart_members(struct coordinator *c, struct live_group *g, bool *found)
 {
     uint32_t n_topics = topic_table_count(&c->replaced);
     uint32_t n_before = g->n_members;
@@ -150,7 +150,7 @@ static void restart_members(struct coordinator *c, struct live_group *g, bool sa
             group_remove_member(c, g, m, ERR_UNKNOWN_MEMBER);
         }
     }
-    if (g->n_members < n_before && saves_restarts) {
+    if (g->n_members < n_before) {
         save_restart(c, g, timeout_ms);
     }
     g->revision = c->replaced.revision;
@@ -193,7 +193,7 @@ int coordinator_note_replaced(struct coordinator *c, const struct coordinator_re
     HASH_ITER (hh, c->groups, g, next) {
         if (g->revision < replaced->revision && !keeps_revision(g)) {
             group_start_added_partitions(c, g);
-            restart_members(c, g, request->saves_restarts, found);
+            restart_members(c, g, found);
             coordinator_end(c, g);
         }
     }

@@ -70,7 +70,7 @@ bool cluster_config_is_azure(const char *bucket_url)
     return strncmp(bucket_url, "az://", strlen("az://")) == 0;
 }
 
-int cluster_config_check_location(const struct metadata_fsm *m, const char *url, const char *endpoint, char *text)
+static int check_location(const struct metadata_fsm *m, const char *url, const char *endpoint, char *text)
 {
     if (cluster_config_is_azure(url)) {
         return metadata_fsm_require(m, BUCKET_STORES_VERSION, "Azure Blob Storage", text);
@@ -92,8 +92,8 @@ static int check_bucket(const struct metadata_fsm *m, enum cluster_config id, co
                  value);
         return ERR_INVALID_CONFIG;
     }
-    return cluster_config_check_location(m, id == CLUSTER_CONFIG_BUCKET_URL ? value : "",
-                                         id == CLUSTER_CONFIG_BUCKET_ENDPOINT ? value : "", text);
+    return check_location(m, id == CLUSTER_CONFIG_BUCKET_URL ? value : "",
+                          id == CLUSTER_CONFIG_BUCKET_ENDPOINT ? value : "", text);
 }
 
 static int check_streams(enum cluster_config id, const char *value, char *text)

@@ -82,9 +82,6 @@ int cluster_config_check(const struct metadata_fsm *m, const char *key, const ch
 const char *cluster_config_after(const struct metadata_fsm *m, enum cluster_config id,
                                  const struct metadata_setting *changes, uint32_t n);
 bool cluster_config_is_azure(const char *bucket_url);
-/* Whether all nodes can open a bucket with this URL and endpoint. Errors: those of metadata_fsm_require(). */
-int cluster_config_check_location(const struct metadata_fsm *m, const char *url, const char *endpoint,
-                                  char *text) MUST_USE;
 /* Whether the configs still fit each other after @changes. Errors, with @text: ERR_INVALID_CONFIG. */
 int cluster_config_check_together(const struct metadata_fsm *m, const struct metadata_setting *changes, uint32_t n,
                                   char *text) MUST_USE;

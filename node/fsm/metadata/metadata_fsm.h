@@ -147,7 +147,6 @@ struct metadata_topic_rules {
     struct tier_rules tier; /* complete only from metadata_fsm_rules() */
     bool without_backup;
     bool audits_reads;
-    bool early_timestamps;     /* they may be before 1970; only from metadata_fsm_rules() */
     bool append_time;          /* records get the time of their append, and the next two do not count */
     int64_t timestamp_before_max_ms; /* a record's time may be this long before that of the node; INT64_MAX: any time */
     int64_t timestamp_after_max_ms;  /* ... after that of the node */

@@ -547,10 +547,8 @@ struct queue_book *queue_book_new(const struct metadata_fsm *m, const struct que
     if (book != NULL) {
         book->refs = 1;
         book->revision = metadata_fsm_revision(m);
-        book->cluster_version = metadata_fsm_version(m);
         book->schedules = schedule_routes_new(m);
         book->origins = topic_origins_new(m);
-        book->last_replacement = name_history_last_replacement(m);
         if (book->schedules == NULL || book->origins == NULL || !fill(book, m, old, &changed) || !index_homes(book, m)) {
             queue_book_release(book);
             book = NULL;

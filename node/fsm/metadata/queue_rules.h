@@ -58,14 +58,12 @@ struct queue_stray {
 struct queue_book {
     _Atomic uint32_t refs;
     uint64_t revision; /* of the metadata */
-    uint32_t cluster_version;
     struct queue_home *homes; /* by Raft group */
     size_t n_homes;
     struct queue_stray *strays; /* the names of the stray homes */
     size_t n_strays;
     struct schedule_routes *schedules;
     struct topic_origins *origins;
-    uint64_t last_replacement; /* name_history_last_replacement() */
     uint32_t n;
     struct queue_rules *rules[]; /* by name; the first has the name "", and is for groups without configs */
 };

@@ -521,7 +521,6 @@ struct metadata_topic_rules metadata_fsm_rules(const struct metadata_fsm *m, con
 {
     struct metadata_topic_rules rules = t->rules;
     rules.once.as_of = metadata_fsm_index(m);
-    rules.early_timestamps = metadata_fsm_version(m) >= EARLY_TIMESTAMPS_VERSION;
     rules.once.partitions = rules.once.window_ms == 0 ? 0 : t->n_partitions;
     if (rules.tier.enabled) {
         rules.tier.bucket_id = tier_bucket_id(cluster_config_text(m, CLUSTER_CONFIG_BUCKET_URL),

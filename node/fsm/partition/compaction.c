@@ -42,11 +42,6 @@ bool compaction_has_dirty(const struct batch_index *b, const struct partition_fs
     return begin < partition_fsm_marks(p)->end && begin < compaction_reach(b, p);
 }
 
-int64_t compaction_live_bytes(const struct batch_index *b)
-{
-    return batch_index_log_begin(b) == 0 ? 0 : b->extract.bytes_end - b->parts[0].bytes_before;
-}
-
 bool compaction_is_due(const struct batch_index *b, const struct partition_fsm *p)
 {
     return compaction_has_dirty(b, p) || b->extract.front.end != 0 ||

@@ -51,7 +51,6 @@ bool compaction_log_follows(const struct batch_index *b, const struct partition_
 int64_t compaction_reach(const struct batch_index *b, const struct partition_fsm *p);
 /* Whether it has records that the marks allow to be compacted. */
 bool compaction_has_dirty(const struct batch_index *b, const struct partition_fsm *p);
-int64_t compaction_live_bytes(const struct batch_index *b); /* of the extract: what retention has not deleted */
 /* Whether a pass would remove something on this replica that retention has not deleted, or was interrupted. */
 bool compaction_is_due(const struct batch_index *b, const struct partition_fsm *p);
 

@@ -283,10 +283,9 @@ void txn_verdict_reserve(struct txn_verdict *v, const struct txn *now, const str
 {
     static const struct txn nothing;
     struct txn *next = &v->next;
-    bool for_next = next->state == TXN_PREPARE_COMMIT && r->reserves && !txn_has_rolled(next) &&
-                    (r->version_2 || MUTANT(ADD_BEFORE_MARKERS));
-    bool for_this =
-        next->state == TXN_ONGOING && (txn_has_reserved(now) || (r->reserves && now->state == TXN_PREPARE_COMMIT));
+    bool for_next =
+        next->state == TXN_PREPARE_COMMIT && !txn_has_rolled(next) && (r->version_2 || MUTANT(ADD_BEFORE_MARKERS));
+    bool for_this = next->state == TXN_ONGOING && (txn_has_reserved(now) || now->state == TXN_PREPARE_COMMIT);
 
     if (!(for_next || for_this) || v->deferred != NULL || next->n_partitions + next->n_groups > TXN_RESERVED_MAX) {
         return;

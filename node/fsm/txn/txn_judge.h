@@ -37,7 +37,7 @@ struct txn_request {
     /* FORGET, of the id in the state that @producer_id, @epoch and @number describe */
     int64_t early_ms; /* see TransactionForget */
     /* MARKED */
-    bool defers; /* the cluster has TXN_DEFERRED_VERSION, and the producer need not wait for the missing markers */
+    bool defers; /* the producer need not wait for the missing markers; the coordinator sets it */
     /* ADD, MARKED; VERIFY with one partition or the group */
     const uint64_t *partitions;
     uint32_t n_partitions;
@@ -45,7 +45,6 @@ struct txn_request {
     /* END */
     bool commit;
     bool is_old; /* ABORT_NEEDS_NEW_EPOCH in node/kafka/kafka_workarounds.def */
-    bool reserves; /* the cluster has TXN_RESERVED_VERSION */
     uint32_t chain; /* a commit of version 2: if the transaction has so many partitions, the next begins with them */
 };
 static inline bool txn_may_need_id(const struct txn_request *r)

@@ -91,7 +91,7 @@ static enum txn_action step_marked(struct txn_leader *l, const struct txn *store
     }
     /* As in Kafka, a producer waits for the partitions that its last transaction is known to have. The pause only
      * delays this, because the report comes again. */
-    r.defers = r.defers && (l->first_own == 0 || r.number < l->first_own);
+    r.defers = l->first_own == 0 || r.number < l->first_own;
     txn_judge(stored, &r, v);
     if (!v->save || in->is_paused) {
         return TXN_ANSWER;

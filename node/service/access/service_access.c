@@ -4,7 +4,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "node/fsm/cluster_features.h"
 #include "node/service/access/access_internal.h"
 #include "node/service/access/oidc_discovery.h"
 #include "node/service/access/service_login.h"
@@ -99,19 +98,7 @@ static void current(struct cluster_barrier *barrier, int error)
     struct service_access *a = container_of(barrier, struct service_access, barrier);
 
     if (error == 0 && a->change != NULL) {
-        char text[ERRMSG_SIZE];
-        error = metadata_fsm_require(service_metadata(a->service), ACCESS_VERSION, "users, rights or quotas", text);
-        if (error != 0) {
-            finish(a, error, text);
-            return;
-        }
         error = a->change(a);
-        /* Before it is proposed, because an older node would skip the members and apply the rest. */
-        if (error == 0 && (access_has_role(&a->put) || access_has_role(&a->remove)) &&
-            metadata_fsm_require(service_metadata(a->service), ACCESS_ROLES_VERSION, "roles", text) != 0) {
-            finish(a, ERR_VERSION, text);
-            return;
-        }
     }
     if (error != 0 || (is_empty(&a->remove) && is_empty(&a->put))) {
         finish(a, error, NULL);

@@ -32,7 +32,7 @@ struct service_access {
     struct service_change changing;
 };
 
-/* Errors: ERR_FORBIDDEN, ERR_VERSION the cluster's version is too low, those of access_apply(), cluster_barrier() and
+/* Errors: ERR_FORBIDDEN, those of access_apply(), cluster_barrier() and
  * cluster_propose(). */
 void service_access(struct service *s, const struct service_context *ctx, struct service_access *a);
 

@@ -4,7 +4,6 @@
 #include <string.h>
 #include <sys/param.h>
 
-#include "node/fsm/cluster_features.h"
 #include "node/fsm/metadata/metadata_sessions.h"
 #include "node/service/access/access_internal.h"
 #include "node/service/task/task.h"
@@ -60,11 +59,6 @@ static int digest_token(const char *token, uint8_t out[SESSION_DIGEST_SIZE])
     return digest_with(token, token, strlen(token), out);
 }
 
-static bool is_shared(const struct service *s)
-{
-    return metadata_fsm_version(service_metadata(s)) >= SHARED_SESSIONS_VERSION;
-}
-
 static const ConsoleSession *find_shared(const struct service *s, const uint8_t *digest)
 {
     return session_table_find(metadata_fsm_sessions(service_metadata(s)), digest);
@@ -81,7 +75,7 @@ static struct session_table *local_sessions(struct service *s)
 {
     uint64_t index = metadata_fsm_access_index(service_metadata(s));
 
-    if (is_shared(s) && index != s->access->sessions_index) {
+    if (index != s->access->sessions_index) {
         (void)session_table_remove_if(&s->access->sessions, is_without_password, NULL);
     }
     s->access->sessions_index = index;
@@ -191,10 +185,8 @@ static void open_locally(struct task *t)
     }
     if (rv != 0) {
         end_opening(t, rv, NULL);
-    } else if (is_shared(s)) {
-        end_opening(t, 0, "the session is valid only on this node, which cannot reach the majority of the cluster");
     } else {
-        end_opening(t, 0, "the session is valid only on this node, because the cluster's upgrade is not finalized");
+        end_opening(t, 0, "the session is valid only on this node, which cannot reach the majority of the cluster");
     }
 }
 
@@ -256,7 +248,7 @@ void service_session_open(struct service *s, const struct service_context *ctx, 
     o->ctx.who = &o->user;
     o->ctx.call = &sign_in;
     o->method = method;
-    if (is_shared(s) && !service_is_cut_off(s)) {
+    if (!service_is_cut_off(s)) {
         open_shared(t);
     } else {
         open_locally(t);
@@ -318,7 +310,7 @@ void service_session_close(struct service *s, const char *token, struct service_
     uint8_t digest[SESSION_DIGEST_SIZE];
     int rv = digest_token(token, digest);
 
-    if (rv != 0 || session_table_remove(local_sessions(s), digest) || !is_shared(s)) {
+    if (rv != 0 || session_table_remove(local_sessions(s), digest)) {
         respond(r, rv == ERR_NOMEM ? rv : 0, NULL);
         return;
     }
@@ -414,12 +406,8 @@ static void end_resuming(struct service *s, struct operation *o, bool is_current
                    "the session has expired or is unknown");
     if (session != NULL || is_current) {
         respond(r, rv, "the session has expired: log in again");
-    } else if (is_shared(s)) {
-        respond(r, rv, "this node does not know the session, and cannot ask the other nodes now: log in again");
     } else {
-        respond(r, rv,
-                "this node does not know the session: log in again. Until the cluster's upgrade is finalized, "
-                "a session is valid only on the node that has opened it");
+        respond(r, rv, "this node does not know the session, and cannot ask the other nodes now: log in again");
     }
 }
 
@@ -450,8 +438,8 @@ void service_session_resume(struct service *s, const struct service_context *ctx
         respond(r, rv, NULL);
         return;
     }
-    if (rv != 0 || find(s, lookup.digest) != NULL || !is_shared(s) || service_is_cut_off(s) ||
-        task_count(s, &kind) >= LOOKUPS_MAX || MUTANT(SESSION_WITHOUT_BARRIER)) {
+    if (rv != 0 || find(s, lookup.digest) != NULL || service_is_cut_off(s) || task_count(s, &kind) >= LOOKUPS_MAX ||
+        MUTANT(SESSION_WITHOUT_BARRIER)) {
         end_resuming(s, &lookup, rv != 0);
         return;
     }

@@ -1,8 +1,8 @@
 /* Login sessions of the console. A random token stands for a completed login, so that a browser need not store the
  * password. Only a digest of the token is stored, in the metadata, so the session is valid on every node.
  *
- * Operators need the console most when the metadata group has no majority. Then, and before SHARED_SESSIONS_VERSION, a
- * new session is *local*: it lives in the memory of the node that has opened it.
+ * Operators need the console most when the metadata group has no majority. Then a new session is *local*: it lives in
+ * the memory of the node that has opened it.
  *
  * Hub thread. */
 #ifndef CAIRN_SERVICE_SESSION_H

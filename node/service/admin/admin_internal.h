@@ -53,9 +53,6 @@ int service_topic_check_schedule_undelete(struct service_topic *t, const struct 
 /* Whether @name is that of a deleted but restorable topic that a plain one cannot stand in for: a schedule topic or its
  * target, a topic with once.by, or one for retries or dead letters. */
 bool service_name_awaits_undelete(const struct metadata_fsm *m, const char *name);
-/* The version for a command whose configs were checked by the proposer, so that every node stores them as they are. 0:
- * some nodes are too old for that. */
-uint32_t service_topic_command_version(const struct service_topic *t);
 /* Write the caller's choice of nodes (t->nodes) into the partitions' @placements. */
 int service_topic_place(struct service_topic *t, Cairn__Command__PartitionPlacement **placements, size_t n);
 

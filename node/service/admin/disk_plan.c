@@ -9,7 +9,6 @@
 
 #include "node/cluster/leaders.h"
 #include "node/control/move_plan.h"
-#include "node/fsm/cluster_features.h"
 #include "node/service/admin/service_disks.h"
 #include "node/service/service_internal.h"
 #include "node/shard/disk_watch.h"
@@ -215,16 +214,9 @@ static int check_replica(struct service *s, const struct metadata_partition *p, 
         snprintf(m->text, sizeof m->text, "node %u has no replica of this partition, or is giving it up", self);
         return ERR_NOT_FOUND;
     }
-    int rv = metadata_fsm_require(service_metadata(s), METADATA_DISK_MOVES_VERSION, "moves between disks", m->text);
-    if (rv != 0) {
-        return rv;
-    }
     if (metadata_is_coordinator(p->group)) {
         snprintf(m->text, sizeof m->text, "a coordinator moves only with its whole log, while node %u is stopped",
                  self);
-    } else if (!cluster_chooses_shard(service_cluster(s), p->group)) {
-        snprintf(m->text, sizeof m->text, "node %u does not choose the shards of its replicas yet", self);
-        return ERR_VERSION;
     } else if (p->topic->deleted_ms != 0) {
         snprintf(m->text, sizeof m->text, "its topic is deleted; to free the space now: cairn topic purge");
     } else if (!is_there && r != NULL && !r->adding && replicas < MOVE_RENEWAL_VOTERS_MIN) {
@@ -251,9 +243,7 @@ int disk_plan_place(struct disk_plan *plan, const struct metadata_partition *p, 
     m->disk = (struct control_disk_goal){.node = service_self(s), .shard = service_shard_of(s, p->group)};
     m->disk.bytes = replica != NULL ? (uint64_t)replica->size.bytes : 0;
     bool is_there = r != NULL && has_shard(targets, m->disk.shard);
-    if (is_there && m->n_nodes == 0 &&
-        (!p->moves || r->removing || (!r->renew && local == r->replica) ||
-         metadata_fsm_version(service_metadata(s)) < METADATA_DISK_MOVES_VERSION)) {
+    if (is_there && m->n_nodes == 0 && (!p->moves || r->removing || (!r->renew && local == r->replica))) {
         return ERR_EXISTS;
     }
     int rv = check_replica(s, p, is_there, m);

@@ -40,7 +40,7 @@ void disk_plan_close(struct disk_plan *plan);
 
 /* Sets @m->disk so that this node's replica of @p gets to one of @targets. @m->nodes may name new nodes for @p.
  * Errors, with @m->text: ERR_EXISTS it is there already, and @m->disk says where; ERR_NOT_FOUND this node has no such
- * replica; ERR_NO_SPACE; ERR_REFUSED it cannot be renewed; those of metadata_fsm_require(). */
+ * replica; ERR_NO_SPACE; ERR_REFUSED it cannot be renewed. */
 int disk_plan_place(struct disk_plan *plan, const struct metadata_partition *p, uint32_t targets,
                     struct control_move *m) MUST_USE;
 

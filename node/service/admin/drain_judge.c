@@ -51,7 +51,7 @@ void admin_handle_links(struct task *t, void *data)
 enum links_state {
     LINKS_AWAITED, /* the node was asked */
     LINKS_KNOWN,
-    LINKS_UNKNOWN /* it was not asked, for example because the upgrade is not finalized */
+    LINKS_UNKNOWN /* it was not asked */
 };
 
 struct member {

@@ -4,7 +4,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "node/fsm/cluster_features.h"
 #include "node/fsm/metadata/queue_rules.h"
 #include "node/service/admin/admin_internal.h"
 #include "node/service/admin/mirror_ownership.h"
@@ -30,11 +29,8 @@ static int veto_group(struct service_config *c, const struct metadata_setting *c
         cluster_config_named(m, cluster_config_find(change->key, NULL), group) != NULL) {
         return 0;
     }
-    snprintf(c->text, sizeof c->text, "%u configs are set already: reset those of groups that are gone%s",
-             cluster_config_count(m),
-             metadata_fsm_version(m) < CLUSTER_CONFIG_MANY_VERSION
-                 ? ", or raise the limit with \"cairn cluster upgrade --finalize\""
-                 : "");
+    snprintf(c->text, sizeof c->text, "%u configs are set already: reset those of groups that are gone",
+             cluster_config_count(m));
     return ERR_INVALID_CONFIG;
 }
 
@@ -178,12 +174,6 @@ static int veto(struct service_config *c, const struct metadata_setting *change)
     }
     switch (id) {
     case CLUSTER_CONFIG_TLS_PRINCIPAL_RULES:
-        if (tls_rules_use_first(change->value)) {
-            int rv = metadata_fsm_require(service_metadata(c->service), TLS_RULES_FIRST_VERSION, "{CN:first}", c->text);
-            if (rv != 0) {
-                return rv;
-            }
-        }
         return change->value[0] != '\0' ? tls_rules_check(change->value, c->text) : 0;
     case CLUSTER_CONFIG_LISTENER_TLS:
     case CLUSTER_CONFIG_LISTENER_AUTHENTICATION:
@@ -223,15 +213,14 @@ static void stored(struct cluster_proposal *proposal, int error, const struct me
 }
 
 /* A group that gets retries reads committed records, unless it says otherwise. That is stored as a config, and is no
- * default, so groups that have had retries without it stay as they are. Older cluster versions have no room for a
- * second config for each group. Returns whether @key has got the config's key. */
+ * default, so groups that have had retries without it stay as they are. Returns whether @key has got the config's key.
+ */
 static bool implies_read_committed(const struct service_config *c, const struct metadata_setting *change,
                                    char key[CLUSTER_CONFIG_KEY_SIZE])
 {
     char group[CLUSTER_CONFIG_KEY_SIZE];
 
-    if (metadata_fsm_version(service_metadata(c->service)) < CLUSTER_CONFIG_MANY_VERSION ||
-        !enables_retries(c, change, group) || will_be_set(c, CLUSTER_CONFIG_QUEUE_ISOLATION, group)) {
+    if (!enables_retries(c, change, group) || will_be_set(c, CLUSTER_CONFIG_QUEUE_ISOLATION, group)) {
         return false;
     }
     snprintf(key, CLUSTER_CONFIG_KEY_SIZE, "group.%.*s.share.isolation.level", QUEUE_NAME_SIZE - 1, group);

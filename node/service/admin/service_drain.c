@@ -3,7 +3,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "node/fsm/cluster_features.h"
 #include "node/service/service_internal.h"
 #include "node/service/task/peer.h"
 #include "proto/base/mutant.h"
@@ -125,8 +124,7 @@ static void ask(struct service_drain *d, peer_response_cb *cb)
     *(struct service_drain **)t->state = d;
     question.node = d->node;
     question.tests_links = d->tests_links;
-    if (!d->tests_links || metadata_fsm_version(service_metadata(d->service)) < DRAIN_LINKS_VERSION ||
-        MUTANT(DRAIN_JUDGED_LOCALLY)) {
+    if (!d->tests_links || MUTANT(DRAIN_JUDGED_LOCALLY)) {
         call.node = service_self(d->service);
     }
     task_call(t, &call, cb);
@@ -223,8 +221,6 @@ static void current(struct cluster_barrier *barrier, int error)
         finish(d, ERR_NOT_FOUND, text);
     } else if (d->change == SERVICE_DRAIN_TELL || n->drained == (d->change == SERVICE_DRAIN_BEGIN)) {
         ask(d, tell_or_ask_again);
-    } else if ((error = metadata_fsm_require(m, METADATA_MOVES_VERSION, "draining of nodes", text)) != 0) {
-        finish(d, error, text);
     } else if (d->change == SERVICE_DRAIN_BEGIN) {
         ask(d, begin_unless_harmful);
     } else {

@@ -30,7 +30,7 @@ struct service_drain {
 };
 
 /* @done runs exactly once, never inside the call. Errors: those of cluster_barrier() and cluster_propose(),
- * ERR_NOT_FOUND no such node, ERR_VERSION an upgrade is not finalized, ERR_REFUSED a link is broken, ERR_NOMEM. */
+ * ERR_NOT_FOUND no such node, ERR_REFUSED a link is broken, ERR_NOMEM. */
 void service_drain(struct service *s, const struct service_context *ctx, struct service_drain *d);
 
 /* A node that hangs counts as alive for CLUSTER_ALIVE_MS. This waits until every other node has been heard from since

@@ -6,7 +6,6 @@
 
 #include "node/cluster/cluster_limits.h"
 #include "node/control/recover.h"
-#include "node/fsm/cluster_features.h"
 #include "node/fsm/metadata/metadata_disk_moves.h"
 #include "node/service/admin/service_drain.h"
 #include "node/service/service_internal.h"
@@ -191,8 +190,6 @@ static void current(struct cluster_barrier *barrier, int error)
     } else if (node == NULL) {
         snprintf(text, sizeof text, "node %u is not part of the cluster: see \"cairn node list\"", n->node);
         finish(n, ERR_NOT_FOUND, text);
-    } else if ((error = metadata_fsm_require(m, METADATA_NODES_VERSION, "changes of nodes", text)) != 0) {
-        finish(n, error, text);
     } else if (n->change == METADATA_NODE_LEAVE && !node->leaving) {
         decommission(n, m);
     } else if (n->change == METADATA_NODE_NEW_DISK) {

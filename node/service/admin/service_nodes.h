@@ -32,7 +32,7 @@ struct service_nodes {
 };
 
 /* @done runs exactly once, never inside the call. Errors of a change: those of cluster_barrier() and cluster_propose(),
- * ERR_NOT_FOUND no such node, ERR_VERSION an upgrade is not finalized, ERR_NOMEM. */
+ * ERR_NOT_FOUND no such node, ERR_NOMEM. */
 void service_nodes(struct service *s, const struct service_context *ctx, struct service_nodes *n);
 
 struct service_node_state {

@@ -4,7 +4,6 @@
 #include <string.h>
 #include <sys/param.h>
 
-#include "node/fsm/cluster_features.h"
 #include "node/fsm/metadata/cluster_config.h"
 #include "node/fsm/metadata/metadata_tier.h"
 #include "node/fsm/metadata/offsets_topic.h"
@@ -228,7 +227,7 @@ static int check_lags(struct service_topic *t, const struct metadata_topic *old)
     for (uint32_t i = 0; i < t->n_configs; i++) {
         named |= strstr(t->configs[i].key, ".compaction.lag.ms") != NULL;
     }
-    if (!named || min_ms <= max_ms || metadata_fsm_version(service_metadata(t->service)) < METADATA_POLICIES_VERSION) {
+    if (!named || min_ms <= max_ms) {
         return 0;
     }
     snprintf(t->text, sizeof t->text, "max.compaction.lag.ms=%lld must not be less than min.compaction.lag.ms=%lld",
@@ -296,12 +295,6 @@ int service_topic_check_configs(struct service_topic *t, bool alter)
     return rv != 0 ? rv : check_lags(t, old);
 }
 
-uint32_t service_topic_command_version(const struct service_topic *t)
-{
-    uint32_t version = metadata_fsm_version(service_metadata(t->service));
-    return version >= METADATA_CONFIGS_TRUSTED_VERSION ? METADATA_CONFIGS_TRUSTED_VERSION : 0;
-}
-
 /* The metadata is current now. Old metadata, or a node that has not joined the cluster yet, would know too few nodes
  * and refuse with a final error. */
 static void create_known(struct cluster_barrier *barrier, int error)
@@ -348,7 +341,6 @@ static void create_known(struct cluster_barrier *barrier, int error)
         service_topic_finish(t, rv, NULL);
         return;
     }
-    command->version = service_topic_command_version(t);
     t->proposal.done = topic_created;
     t->proposal.timeout_ms = t->deadline_ms > now_ms ? (uint32_t)(t->deadline_ms - now_ms) : 1;
     cluster_propose(service_cluster(s), command, &t->proposal);
@@ -425,9 +417,8 @@ static void delete_known(struct cluster_barrier *barrier, int error)
     del.topic_id.len = sizeof t->topic_id.bytes;
     command.kind_case = CAIRN__COMMAND__METADATA_COMMAND__KIND_DELETE_TOPIC;
     command.delete_topic = &del;
-    if (!t->purge && metadata_fsm_version(service_metadata(t->service)) >= METADATA_UNDELETE_VERSION &&
+    if (!t->purge &&
         cluster_config_number(service_metadata(t->service), CLUSTER_CONFIG_DELETED_TOPIC_RETENTION_MS) > 0) {
-        command.version = METADATA_UNDELETE_VERSION;
         del.deleted_ms = service_wall_ms(t->service);
     }
     t->proposal.done = service_topic_deleted;

@@ -3,7 +3,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "node/fsm/cluster_features.h"
 #include "node/fsm/metadata/partition_hold.h"
 #include "node/service/admin/admin_internal.h"
 #include "node/service/admin/mirror_ownership.h"
@@ -63,7 +62,6 @@ static int add_hold(struct service_topic *t, Cairn__Command__MetadataCommand *co
 {
     const struct metadata_fsm *m = service_metadata(t->service);
 
-    command->version = PARTITION_HOLD_VERSION;
     command->create_partitions->hold = message_copy(t->hold);
     if (command->create_partitions->hold == NULL) {
         return ERR_NOMEM;
@@ -165,7 +163,6 @@ static void propose_configs(struct service_topic *t)
     alter.set = pointers;
     command.kind_case = CAIRN__COMMAND__METADATA_COMMAND__KIND_ALTER_TOPIC;
     command.alter_topic = &alter;
-    command.version = service_topic_command_version(t);
     t->proposal.done = altered;
     t->proposal.everywhere = true;
     t->proposal.timeout_ms = service_topic_timeout_ms(t);

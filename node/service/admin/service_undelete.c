@@ -5,7 +5,6 @@
 #include <strings.h>
 #include <sys/param.h>
 
-#include "node/fsm/cluster_features.h"
 #include "node/fsm/metadata/name_history.h"
 #include "node/fsm/metadata/offsets_topic.h"
 #include "node/service/admin/admin_internal.h"
@@ -29,12 +28,8 @@ static bool is_chosen(const struct service_undelete *u, const struct metadata_to
 static int choose(struct service_undelete *u, const struct metadata_topic **chosen, ProtobufCBinaryData *id)
 {
     const struct metadata_fsm *m = service_metadata(u->topic.service);
-    int rv = metadata_fsm_require(m, METADATA_UNDELETE_VERSION, "restorable topics", u->topic.text);
     size_t n = 0;
 
-    if (rv != 0) {
-        return rv;
-    }
     list_for_each (pos, metadata_fsm_restorable_topics(m)) {
         struct metadata_topic *t = list_entry(pos, struct metadata_topic, link);
 
@@ -123,15 +118,11 @@ static int prepare_replace(struct service_topic *t, Cairn__Command__MetadataComm
     int rv = service_authorize_as(t->service, t->ctx, ACL_DELETE, ACL_TOPIC, name);
 
     if (rv == 0) {
-        rv = metadata_fsm_require(m, METADATA_REPLACE_TOPIC_VERSION, "undelete with --replace", t->text);
-    }
-    if (rv == 0) {
         rv = service_topic_check_deletion_enabled(t);
     }
     if (rv == 0 && other != NULL) {
         rv = service_topic_use_quota(t, other->n_partitions);
     }
-    command->version = METADATA_REPLACE_TOPIC_VERSION;
     command->undelete_topic->replace_ms = service_wall_ms(t->service);
     return rv;
 }

@@ -4,7 +4,6 @@
 #include <stdlib.h>
 #include <sys/param.h>
 
-#include "node/fsm/cluster_features.h"
 #include "node/fsm/metadata/metadata_restore_job.h"
 #include "node/service/backup/backup_internal.h"
 #include "node/service/backup/key_survey.h"
@@ -33,9 +32,6 @@ int backup_keys_draft(struct backup_leader *l)
 {
     struct point *point = l->run->draft;
 
-    if (point->cluster_version < BUCKET_KEY_VERSION) {
-        return 0;
-    }
     int rv = l->base != NULL ? inherit_keys(point, l->base) : 0;
     for (uint32_t i = 0; i < l->n_members && rv == 0; i++) {
         if (l->members[i].active) {

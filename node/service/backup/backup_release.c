@@ -3,7 +3,6 @@
  * point offers what was deleted. README.md has the rules. */
 #include <sys/param.h>
 
-#include "node/fsm/cluster_features.h"
 #include "node/service/backup/backup_internal.h"
 #include "node/service/backup/backup_rules.h"
 #include "proto/base/mutant.h"
@@ -82,7 +81,7 @@ void backup_expire_unwritten(struct backup_leader *l)
 {
     struct backup_unwritten *u = &l->unwritten;
 
-    if (l->base == NULL || metadata_fsm_version(service_metadata(l->service)) < BACKUP_RELEASE_VERSION) {
+    if (l->base == NULL) {
         return;
     }
     if (u->age.entry_ms == 0) {

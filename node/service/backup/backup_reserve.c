@@ -7,7 +7,6 @@
 #include <string.h>
 #include <sys/param.h>
 
-#include "node/fsm/cluster_features.h"
 #include "node/service/backup/backup_internal.h"
 
 #define RESERVE_PART 4 /* it grows to this part of what the newest point needs */
@@ -255,8 +254,7 @@ bool backup_reserve_is_due(const struct backup_leader *l)
 {
     const struct backup_reserve *reserve = &l->reserve;
 
-    if (metadata_fsm_version(service_metadata(l->service)) < BACKUP_RELEASE_VERSION ||
-        reserve->runs_ended == l->runs_ended) {
+    if (reserve->runs_ended == l->runs_ended) {
         return false;
     }
     return reserve->state != RESERVE_KEPT || reserve->objects < due_objects(l) || reserve->objects > most_objects(l) ||

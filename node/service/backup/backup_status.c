@@ -3,7 +3,6 @@
 #include <string.h>
 #include <sys/param.h>
 
-#include "node/fsm/cluster_features.h"
 #include "node/fsm/metadata/metadata_restore_job.h"
 #include "node/service/backup/backup_internal.h"
 #include "node/service/backup/backup_verify_job.h"
@@ -312,19 +311,10 @@ static void forward_to_leader(struct service *s, struct service_backup *call)
 void service_backup(struct service *s, const struct service_context *ctx, struct service_backup *call)
 {
     Cairn__Native__BackupResponse off = CAIRN__NATIVE__BACKUP_RESPONSE__INIT;
-    char text[ERRMSG_SIZE];
-    int rv = 0;
 
     service_enter(ctx);
     off.now_ms = service_wall_ms(s);
-    if (call->action == CAIRN__NATIVE__BACKUP_ACTION__BACKUP_RESET) {
-        rv = metadata_fsm_require(service_metadata(s), BACKUP_RELEASE_VERSION, "resetting the backup", text);
-    } else if (call->action == CAIRN__NATIVE__BACKUP_ACTION__BACKUP_KEYS) {
-        rv = metadata_fsm_require(service_metadata(s), BUCKET_KEY_VERSION, "encryption keys", text);
-    }
-    if (rv != 0) {
-        call->done(call, rv, text, NULL);
-    } else if (backup_location(s).url[0] != '\0' || call->action == CAIRN__NATIVE__BACKUP_ACTION__BACKUP_KEYS) {
+    if (backup_location(s).url[0] != '\0' || call->action == CAIRN__NATIVE__BACKUP_ACTION__BACKUP_KEYS) {
         forward_to_leader(s, call);
     } else if (call->action == CAIRN__NATIVE__BACKUP_ACTION__BACKUP_STATUS) {
         call->done(call, 0, "", &off);

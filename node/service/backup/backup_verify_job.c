@@ -8,7 +8,6 @@
 #include <string.h>
 #include <sys/param.h>
 
-#include "node/fsm/cluster_features.h"
 #include "node/fsm/metadata/metadata_restore_job.h"
 #include "node/service/backup/backup_internal.h"
 #include "node/service/backup/backup_rules.h"
@@ -156,9 +155,7 @@ static bool is_due(struct verification *v, const struct backup_leader *l)
 static void schedule_round(struct job *job)
 {
     const struct backup_leader *l = backup_leader_find(job->instance->service);
-    /* Before that version, its budget could not be set. */
-    bool may_run = l != NULL && l->base != NULL && l->state != BACKUP_STATE(UNCLAIMED) &&
-                   metadata_fsm_version(service_metadata(l->service)) >= BACKUP_RELEASE_VERSION;
+    bool may_run = l != NULL && l->base != NULL && l->state != BACKUP_STATE(UNCLAIMED);
     bool due = may_run && is_due(job->instance->state, l);
 
     job_schedule(job, due ? 0 : JOB_NEVER);

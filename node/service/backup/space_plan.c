@@ -147,7 +147,7 @@ static void take_report(struct space_node *space, const Cairn__Native__NodeSpace
         space->logs[i].limit_bytes = (int64_t)limit_bytes;
         space->logs[i].live_bytes = as_empty ? 0 : (int64_t)live_bytes;
         space->logs[i].room_bytes = (int64_t)(limit_bytes / 100 * fill_percent) - space->logs[i].live_bytes;
-        space->logs[i].by_disk = log->shares_with != 0 && !log->by_max_bytes;
+        space->logs[i].by_disk = !log->by_max_bytes;
         space->logs[i].shares_with = log->shares_with;
     }
 }

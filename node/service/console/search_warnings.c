@@ -22,8 +22,7 @@ void search_warnings_add(SearchCursor *c, const Cairn__Native__ScanResponse *sca
     }
     c->undecoded += undecoded;
     c->not_json += next != NULL ? next->not_json_before : scan->not_json;
-    /* A record that an older node has found has all the fields. */
-    c->fields_seen |= !scan->counted && scan->n_records > 0 ? UINT64_MAX : scan->fields_seen;
+    c->fields_seen |= scan->fields_seen;
     c->hidden_records += scan->hidden_records;
     c->schema_use |= scan->schema_use;
 }
@@ -48,7 +47,7 @@ bool search_warnings_tell(const SearchCursor *c, const SearchRequest *s, const s
 
     out->undecoded = c->undecoded;
     out->not_json = c->not_json;
-    out->counted = c->counted;
+    out->counted = true;
     out->warnings = (char **)calloc(WARNINGS_MAX, sizeof *out->warnings);
     ok = out->warnings != NULL;
     if (ok && c->undecoded > 0) {
@@ -81,10 +80,7 @@ bool search_warnings_tell(const SearchCursor *c, const SearchRequest *s, const s
         ok = add(out, "records that were written with a schema were searched as stored bytes. To search their decoded "
                       "text, add --schema (API: schema=true)");
     }
-    if (ok && !c->counted && search_needs_decoding(s)) {
-        ok = add(out, SEARCH_OLD_NODES_WARNING);
-    }
-    for (unsigned i = 0; ok && c->counted && i < FIELD_FILTER_CONDITIONS_MAX; i++) {
+    for (unsigned i = 0; ok && i < FIELD_FILTER_CONDITIONS_MAX; i++) {
         if (field_filter_warning(filter, c->fields_seen, i, text)) {
             ok = add(out, text);
         }

@@ -26,11 +26,11 @@ int service_console_start(struct service *s, struct service_door *door) MUST_USE
 struct service_pass {
     uint32_t node; /* may be this one; 0: it is not known */
     uint16_t call;
-    ProtobufCBinaryData payload;            /* read inside the call. Other nodes take one from cluster version 8 on */
+    ProtobufCBinaryData payload;            /* read inside the call */
     const ProtobufCMessageDescriptor *kind; /* of the answer */
     void (*done)(struct service_pass *p);
     void *data;
-    /* Results. Errors: the call's; ERR_LEADER_NOT_READY the node is down; ERR_UNKNOWN_OUTCOME; ERR_VERSION. */
+    /* Results. Errors: the call's; ERR_LEADER_NOT_READY the node is down; ERR_UNKNOWN_OUTCOME. */
     int error;
     char text[ERRMSG_SIZE];
     void *answer; /* NULL with an error; the caller frees it with message_free() */

@@ -5,7 +5,6 @@
 #include <string.h>
 #include <sys/param.h>
 
-#include "node/fsm/cluster_features.h"
 #include "node/service/console/console_internal.h"
 #include "node/service/task/peer.h"
 #include "proto/native/calls.h"
@@ -307,8 +306,6 @@ static ProtobufCBinaryData pack(const struct service_pass *p, const ProtobufCMes
 void service_pass(struct service *s, const struct service_context *ctx, struct service_pass *p, const void *request)
 {
     ProtobufCBinaryData message = pack(p, request);
-    char text[ERRMSG_SIZE];
-    int rv;
 
     if (s->ending || message.data == NULL) {
         complete(p, s->ending ? ERR_SHUTDOWN : ERR_NOMEM, NULL);
@@ -317,9 +314,6 @@ void service_pass(struct service *s, const struct service_context *ctx, struct s
     } else if (p->node == service_self(s)) {
         s->console->door->serve(s->console->door, ctx, p->call, message.data, message.len, p->payload.len,
                                 complete_with_response, p);
-    } else if ((rv = metadata_fsm_require(service_metadata(s), SERVICE_CONSOLE_VERSION, "searches and the console",
-                                          text)) != 0) {
-        complete(p, rv, text);
     } else if (p->node == 0 || !service_node_alive(s, p->node)) {
         complete(p, ERR_LEADER_NOT_READY, "the node that has the answer is not reachable: run \"cairn cluster check\"");
     } else {

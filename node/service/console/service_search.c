@@ -5,7 +5,6 @@
 #include <stdlib.h>
 #include <sys/param.h>
 
-#include "node/fsm/cluster_features.h"
 #include "node/service/console/console_internal.h"
 #include "node/service/console/search_cursor.h"
 #include "node/service/console/search_warnings.h"
@@ -96,19 +95,11 @@ static void part_done(struct task *t, void *pass)
 {
     const struct service_pass *p = pass;
     struct step *s = t->state;
-    const Cairn__Native__ScanResponse *answer = p->answer;
-    /* This node has checked the request, so only an older one can find it invalid. */
-    bool is_old = p->error == ERR_INVALID || (p->error == 0 && !answer->counted);
 
     if (s->samples) { /* the scans that follow report any error */
         return;
     }
-    s->cursor->counted &= !is_old;
-    if (is_old && field_filter_is_extended(s->filter)) {
-        s->error = ERR_REFUSED;
-        snprintf(s->q->text, sizeof s->q->text, "this field filter needs release 0.3.0 on node %u. %s", p->node,
-                 FIELD_FILTER_UNTIL_UPGRADED);
-    } else if (service_is_refusal(p->error) || p->error == ERR_VERSION || p->error == ERR_INVALID) {
+    if (service_is_refusal(p->error) || p->error == ERR_INVALID) {
         s->error = p->error;
         snprintf(s->q->text, sizeof s->q->text, "%s", p->text);
     }
@@ -522,13 +513,8 @@ void service_search(struct service_question *q)
         q->done(q, rv != 0 ? rv : ERR_UNKNOWN_TOPIC);
     } else if (search_fault(m) != NULL) {
         question_fail(q, ERR_INVALID, "%s", search_fault(m));
-    } else if (m->raw_avro && metadata_fsm_version_possible(service_metadata(q->service)) < SEARCH_RAW_AVRO_VERSION) {
-        question_fail(q, ERR_REFUSED, "raw_avro needs release 0.3.0 on all nodes");
     } else if (!avro_bytes_named(m->avro_bytes, &form)) {
         question_fail(q, ERR_INVALID, "avro_bytes is " AVRO_BYTES_CHOICES);
-    } else if (form != AVRO_BYTES_GUESS &&
-               metadata_fsm_version_possible(service_metadata(q->service)) < SEARCH_AVRO_BYTES_VERSION) {
-        question_fail(q, ERR_REFUSED, "avro_bytes needs release 0.5.0 on all nodes");
     } else if (!has_place(q)) {
         question_fail(q, ERR_BUSY,
                       "too many searches run on this node (%u, or %u of one client): stop one, or try again later",

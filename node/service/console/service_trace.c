@@ -230,7 +230,7 @@ static void copies_received(struct task *t, struct peer_response *response)
     const Cairn__Native__QueueCountResponse *count = response->error == 0 ? m->count : NULL;
 
     if (count == NULL || count->trace == NULL) {
-        skip_step(t, response->error == 0 ? "its leader runs a release before 0.6.0" : "its leader has not answered");
+        skip_step(t, "its leader has not answered");
         ask_leader(t, 0);
         return;
     }
@@ -272,8 +272,6 @@ static void ask_leader(struct task *t, int64_t offset)
         queue_request_init(&ask, QUEUE_COUNT, g->lag->group, p);
         ask.offset = offset;
         ask.count = &count;
-        ask.periods = trace->names->periods;
-        ask.n_periods = trace->names->n_periods;
         queue_call_leader(t, &ask, MIN(service_deadline_ms(t->service, LEADER_TIMEOUT_MS), trace->deadline_ms),
                           copies_received, NULL);
         return;
@@ -503,16 +501,10 @@ static void begin(struct task *t, struct service_question *q, const struct metad
         .out = q->answer,
         .earlier = task_own(t, message_new(&cairn__native__trace_response__descriptor), message_free),
         .deadline_ms = service_deadline_ms(t->service, TRACE_TIMEOUT_MS),
-        .names = task_own(t, message_new(&cairn__native__queue_ask__descriptor), message_free),
         .names_are_exact = !queue_has_shared_name(t->service, topic, NULL),
         .groups = task_own(t, message_new(&cairn__native__group_lag_response__descriptor), message_free)};
-    if (trace->request == NULL || trace->earlier == NULL || trace->names == NULL || trace->groups == NULL) {
+    if (trace->request == NULL || trace->earlier == NULL || trace->groups == NULL) {
         return;
-    }
-    int rv = queue_add_periods(t->service, topic, false, trace->names);
-    trace->out_of_memory = rv == ERR_NOMEM;
-    if (rv == ERR_TOO_BIG) {
-        note(t, "not_searched", "the retries and dead letters under the topic's oldest names");
     }
     message_sort(trace->request, "records", trace_by_place, true);
     for (size_t i = 0; i < trace->request->n_records && !trace->out_of_memory; i++) {

@@ -35,7 +35,6 @@ struct trace {
     TraceResponse *out;
     TraceResponse *earlier; /* records of an earlier topic with this name, at places that records of @out have now */
     uint64_t deadline_ms;
-    Cairn__Native__QueueAsk *names; /* only its periods */
     bool names_are_exact;
     bool out_of_memory;
     struct merge_coverage coverage;

@@ -39,8 +39,7 @@ static void start_done(struct task *t, struct peer_response *response)
     const uint64_t *created_index = response->data;
     int error = response->error;
 
-    /* Another attempt would not help with these. ERR_MALFORMED: an older program does not know the request. */
-    if (error != 0 && error != ERR_MALFORMED && error != ERR_TOO_MANY_QUEUES) {
+    if (error != 0 && error != ERR_TOO_MANY_QUEUES) { /* another attempt would not help with that */
         st->revision = MIN(st->revision, *created_index - 1);
     }
 }

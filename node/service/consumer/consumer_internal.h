@@ -27,7 +27,7 @@ struct consumer_feature {
     struct list share_members;     /* of all connections; see share_members.h */
 };
 
-/* Give the call the configs of its group. Errors: ERR_VERSION, those of service_authorize() for its topics. */
+/* Give the call the configs of its group. Errors: those of service_authorize() for its topics. */
 int service_managed_prepare(struct service *s, struct service_group_call *call) MUST_USE;
 /* Answer the coordinator's question for topics. service_group_resume() follows, perhaps inside the call. */
 void service_managed_look_up(struct service *s, struct service_group_call *call);

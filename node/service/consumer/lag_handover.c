@@ -4,7 +4,6 @@
 #include <string.h>
 #include <sys/param.h>
 
-#include "node/fsm/cluster_features.h"
 #include "node/service/consumer/consumer_internal.h"
 #include "node/service/task/peer.h"
 #include "proto/base/mutant.h"
@@ -71,13 +70,10 @@ static int64_t waited_ms(const struct partition_status *p)
 }
 
 /* NULL: the group has made progress in all partitions since the last round. */
-static struct partition_status *longest_wait(const struct service *s, const struct group_status *g)
+static struct partition_status *longest_wait(const struct group_status *g)
 {
     struct partition_status *longest = NULL;
 
-    if (metadata_fsm_version(service_metadata(s)) < DEADLINES_VERSION) {
-        return NULL; /* an older program would take the notice for a warning */
-    }
     for (size_t i = 0; i < g->n_partitions; i++) {
         struct partition_status *p = &g->partitions[i];
         if (waited_ms(p) >= LAG_MONITOR_MS / 2 && (longest == NULL || waited_ms(p) > waited_ms(longest))) {
@@ -90,7 +86,7 @@ static struct partition_status *longest_wait(const struct service *s, const stru
 static void describe(const struct service *s, const struct group_status *g, Cairn__Native__GroupStall *out)
 {
     const struct failure_trend *t = &g->account.failing;
-    struct partition_status *p = is_stalled(g) ? &g->partitions[g->stalled] : longest_wait(s, g);
+    struct partition_status *p = is_stalled(g) ? &g->partitions[g->stalled] : longest_wait(g);
 
     cairn__native__group_stall__init(out);
     out->group = (char *)(uintptr_t)g->name;
@@ -116,7 +112,7 @@ static void add_notices(struct service *s, Cairn__Native__GroupStalls *m, Cairn_
     for (const struct group_status *g = service_next_group_status(s, NULL); g != NULL && m->n_stalls < STALLS_MAX;
          g = service_next_group_status(s, g)) {
         bool warns = is_stalled(g) || g->account.failing.failing;
-        bool is_wanted = warnings ? warns : !warns && longest_wait(s, g) != NULL;
+        bool is_wanted = warnings ? warns : !warns && longest_wait(g) != NULL;
 
         if (is_wanted && strlen(g->name) <= NAME_MAX_BYTES) {
             describe(s, g, &room[m->n_stalls]);

@@ -9,7 +9,6 @@
 #include <stdlib.h>
 #include <sys/param.h>
 
-#include "node/fsm/cluster_features.h"
 #include "node/fsm/consumer/consumer_loss.h"
 #include "node/service/consumer/consumer_internal.h"
 #include "node/shard/coordinator/coordinator_loss.h"
@@ -140,8 +139,7 @@ static void observe(const struct service_lag *l, struct service_lag_group *group
     if (p->partition == LOSS_WHOLE_TOPIC) {
         struct consumer_loss entry = lag_observe_topic(l, group, p, c->loss);
 
-        c->urgent = metadata_fsm_version(service_metadata(l->service)) >= GROUP_ACCOUNT_VERSION &&
-                    add_step(c, LOSS_SET, entry.records, entry.counted_to);
+        c->urgent = add_step(c, LOSS_SET, entry.records, entry.counted_to);
         return;
     }
     if (p->queue.exists) {
@@ -282,19 +280,15 @@ static bool is_due(const struct service_lag *l, const char *group, bool urgent)
 
 void lag_count_losses(struct service_lag *l, struct service_lag_group *group, const struct coordinator_fetch *f)
 {
-    bool can_store = metadata_fsm_version(service_metadata(l->service)) >= CONSUMER_LOSS_METADATA_VERSION;
     struct loss_change *changes = NULL;
     bool urgent = false;
     uint32_t n = 0;
 
-    if (!can_store) {
-        fail(l, group, ERR_VERSION);
-    }
     for (uint32_t i = 0; group->error == 0 && i < group->n_all; i++) {
         struct loss_change change;
 
         observe(l, group, &group->parts[i], f->activity.losses, &change);
-        if (change.message.n_steps == 0 || !can_store || group->missing) {
+        if (change.message.n_steps == 0 || group->missing) {
             continue;
         }
         changes = changes != NULL ? changes : calloc(group->n_all - i, sizeof *changes);
@@ -318,8 +312,7 @@ void lag_store_uptime(struct service_lag *l, struct service_lag_group *group, co
     const struct group_status *g;
 
     HASH_FIND_STR(l->service->consumer->statuses, group->group, g);
-    if (g == NULL || !g->history.begun || group->missing || lag_uptime_hours(&g->history) == f->activity.uptime_hours ||
-        metadata_fsm_version(service_metadata(l->service)) < WATCHED_GROUPS_VERSION) {
+    if (g == NULL || !g->history.begun || group->missing || lag_uptime_hours(&g->history) == f->activity.uptime_hours) {
         return;
     }
     uptime.group = (char *)(uintptr_t)group->group;

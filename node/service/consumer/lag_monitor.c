@@ -1,6 +1,5 @@
 /* Evaluates all groups that this node coordinates, every LAG_MONITOR_MS, and then those that do not exist but are
  * watched, or may have left retries or dead letters. It takes a few at a time, and the loop serves clients between. */
-#include "node/fsm/cluster_features.h"
 #include "node/service/consumer/consumer_internal.h"
 #include "node/service/queue/service_queue.h"
 #include "node/service/task/job.h"
@@ -77,9 +76,6 @@ static void list_groups(struct task *t)
 
     *(struct monitor *)job_state(t) = monitor_now(t->service);
     t->service->consumer->round++;
-    if (metadata_fsm_version(service_metadata(t->service)) < GROUP_ACCOUNT_VERSION) {
-        t->service->consumer->retires_since_ms = env_now_ms(t->service->env);
-    }
     r->book = service_acquire_queue_book(t->service);
     r->list = (struct service_list_groups){.done = list_groups_done, .data = &r->op};
     task_op_begin(t, &r->op, NULL);

@@ -5,7 +5,6 @@
 #include <string.h>
 #include <sys/param.h>
 
-#include "node/fsm/cluster_features.h"
 #include "node/service/consumer/consumer_internal.h"
 #include "node/service/queue/service_queue.h"
 #include "proto/base/mutant.h"
@@ -333,7 +332,7 @@ static int add_retries(struct service_lag *l, struct service_lag_group *group, c
     return rv;
 }
 
-/* A partition of the present topic has no queue while it is empty, or if its leader runs an older release. */
+/* A partition of the present topic has no queue while it is empty. */
 static int add_letters(struct service_lag *l, struct service_lag_group *group)
 {
     const char *name = service_queue_rules(l->service, group->group)->dead.name;
@@ -378,12 +377,11 @@ static int add_due_offsets(struct service_lag *l, uint32_t first)
     return 0;
 }
 
-/* Before GROUP_ACCOUNT_VERSION, deleting a group did not store how far it had read GROUP.retry. So if records are that
- * old, the account has only those that arrive from now on. */
+/* Releases before 0.6.0 deleted a group without storing how far it had read GROUP.retry. So if records are older than
+ * this node's start, the account has only those that arrive from now on. */
 void lag_skip_unknown_retries(const struct service *s, struct service_lag_group *group)
 {
-    bool retires = metadata_fsm_version(service_metadata(s)) >= GROUP_ACCOUNT_VERSION;
-    int64_t known_ms = retires ? (int64_t)(env_now_ms(s->env) - s->consumer->retires_since_ms) : 0;
+    int64_t known_ms = (int64_t)(env_now_ms(s->env) - s->consumer->retires_since_ms);
 
     for (uint32_t i = 0; group->missing && i < group->n_all; i++) {
         struct service_lag_part *p = &group->parts[i];
@@ -509,17 +507,12 @@ static void written(void *data, int error)
 }
 
 /* The coordinator forgets its acknowledgements with the group, but GROUP.failed and the dead letters stay. */
-static bool acknowledge(struct service_lag_group *group, struct service_lag_part *p, bool can_store,
-                        struct queue_place *place)
+static bool acknowledge(struct service_lag_group *group, struct service_lag_part *p, struct queue_place *place)
 {
     struct lag_queue *q = &p->queue;
     bool has_losses = q->lost > q->acknowledged_lost;
 
     if (!q->exists || q->deleted || q->lost < 0 || (q->dropped == q->acknowledged_dropped && !has_losses)) {
-        return false;
-    }
-    if (!can_store && q->dropped == 0) {
-        group->error = group->missing ? ERR_VERSION : group->error;
         return false;
     }
     *place = (struct queue_place){
@@ -550,8 +543,7 @@ static bool has_unstored_warning(const struct service_lag *l, const struct servi
 
 void lag_write_queues(struct service_lag *l, struct service_lag_group *group, const struct coordinator_fetch *f)
 {
-    bool can_store = metadata_fsm_version(service_metadata(l->service)) >= GROUP_ACCOUNT_VERSION;
-    bool retires = l->retire ? f->known && f->activity.n_members == 0 : can_store && has_unstored_warning(l, group);
+    bool retires = l->retire ? f->known && f->activity.n_members == 0 : has_unstored_warning(l, group);
     size_t n = 0;
 
     if (!l->acknowledge && !retires) {
@@ -568,7 +560,7 @@ void lag_write_queues(struct service_lag *l, struct service_lag_group *group, co
         struct service_lag_part *p = &group->parts[i];
 
         if (!retires) {
-            n += acknowledge(group, p, can_store, &w->places[n]);
+            n += acknowledge(group, p, &w->places[n]);
         } else if (l->retire || (!p->queue.exists && p->lag > 0 && !p->standby)) {
             n += retire(l->service, p, &w->places[n]);
         }

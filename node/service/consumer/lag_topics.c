@@ -4,7 +4,6 @@
  * more. */
 #include <string.h>
 
-#include "node/fsm/cluster_features.h"
 #include "node/fsm/metadata/name_history.h"
 #include "node/service/consumer/consumer_internal.h"
 #include "node/service/queue/service_queue.h"
@@ -144,8 +143,7 @@ struct consumer_loss lag_observe_topic(const struct service_lag *l, struct servi
 
 bool lag_acknowledges_topics(const struct service_lag *l, const struct service_lag_group *group)
 {
-    return l->acknowledge && !group->missing &&
-           metadata_fsm_version(service_metadata(l->service)) >= GROUP_ACCOUNT_VERSION;
+    return l->acknowledge && !group->missing;
 }
 
 /* The other cluster cannot undelete this one's topics, and counts the records in its own ones itself. */

@@ -3,7 +3,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "node/fsm/cluster_features.h"
 #include "node/service/consumer/service_group.h"
 #include "node/service/service_internal.h"
 #include "node/service/task/peer.h"
@@ -225,7 +224,7 @@ void import_offsets(struct task *t, const struct offset_import *import, task_cb 
         return;
     }
     *(struct offset_import *)child->state = *import;
-    if (import->share || metadata_fsm_version(service_metadata(t->service)) < GROUP_ACCOUNT_VERSION) {
+    if (import->share) {
         ((struct offset_import *)child->state)->n_losses = 0;
     }
     if (import->n == 0 && !import->share && import->action != IMPORT_DELETE_GROUP) {

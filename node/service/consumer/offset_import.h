@@ -18,7 +18,7 @@ struct imported_offset {
 };
 #define IMPORTED_COUNTS 4
 
-/* The last two need MIRROR_REMOVALS_VERSION, and leave a group alone that has members. */
+/* The last two leave a group alone that has members. */
 enum import_action { IMPORT_STORE, IMPORT_DELETE_OFFSETS, IMPORT_DELETE_GROUP };
 
 struct offset_import {
@@ -27,7 +27,7 @@ struct offset_import {
     uint64_t round; /* above 0; offsets of a higher round are not replaced */
     const struct imported_offset *offsets;
     size_t n;
-    const struct consumer_loss *losses; /* stored after the offsets, from GROUP_ACCOUNT_VERSION on */
+    const struct consumer_loss *losses; /* stored after the offsets */
     size_t n_losses;
     bool share; /* only create a share group of this name, whose offsets are in its partitions */
     void *data;

@@ -43,7 +43,6 @@ struct preview {
     const struct coordinator_fetch *committed;
     struct task_op op;
     Cairn__Native__QueueCountRequest ranges;
-    Cairn__Native__QueueAsk *names; /* only its periods */
     bool has_unknown_names;
     struct step *steps;
     size_t n_steps;
@@ -236,8 +235,6 @@ static void count_from(struct task *t, int64_t offset)
     ask.partition = partition->partition;
     ask.offset = offset;
     ask.count = &count;
-    ask.periods = p->names->periods;
-    ask.n_periods = p->names->n_periods;
     if (step->finds_rewind) {
         Cairn__Native__RetryRewind rewind = CAIRN__NATIVE__RETRY_REWIND__INIT;
         rewind.since_ms = step->since_ms;
@@ -346,20 +343,6 @@ static void add_previous(struct task *t, Cairn__Native__QueueStatus **queues, si
     }
 }
 
-static void add_periods(struct task *t, const struct metadata_topic *topic)
-{
-    struct preview *p = t->state;
-
-    for (size_t i = 0; i < p->names->n_periods; i++) {
-        if (strcmp(p->names->periods[i]->topic, topic->name) == 0) {
-            return;
-        }
-    }
-    if (queue_add_periods(t->service, topic, false, p->names) != 0) {
-        p->response.complete = false;
-    }
-}
-
 /* @retry is NULL if the client may not see it. */
 static void plan_rewind(struct task *t, const struct metadata_topic *retry, struct step *steps)
 {
@@ -386,9 +369,8 @@ static void plan(struct task *t, Cairn__Native__QueueStatus **queues, size_t n_q
     size_t n_ranges = 0;
 
     p->steps = task_alloc(t, n + n_queues + size_of(failed) + size_of(retry) + size_of(dead) + 1, sizeof *p->steps);
-    p->names = task_own(t, message_new(&cairn__native__queue_ask__descriptor), message_free);
     p->response.retry_offsets = (Cairn__Native__ResetOffset **)task_alloc(t, size_of(retry) + 1, sizeof(void *));
-    if (ranges == NULL || p->steps == NULL || p->names == NULL || p->response.retry_offsets == NULL) {
+    if (ranges == NULL || p->steps == NULL || p->response.retry_offsets == NULL) {
         return;
     }
     add_topic(p, failed, SOURCE_FAILED);
@@ -418,7 +400,6 @@ static void plan(struct task *t, Cairn__Native__QueueStatus **queues, size_t n_q
             retry_steps[o->partition].reset_to = begin;
             continue;
         }
-        add_periods(t, topic);
         if (p->committed->share) {
             p->steps[p->n_steps++] = (struct step){
                 .source = SOURCE_SHARED, .raft_group = partition->group, .position = -1, .reset_to = begin};

@@ -45,8 +45,7 @@ struct creation {
 };
 
 /* A large cluster needs many to spread the work. A small one gains nothing from them: the limits on groups and
- * transactional IDs are per coordinator, so its nodes would only risk four times the memory. Older versions of the cairn
- * command also assume 16. */
+ * transactional IDs are per coordinator, so its nodes would only risk four times the memory. */
 static uint32_t coordinators_wanted(const struct metadata_fsm *m)
 {
     if (cluster_config_if_set(m, CLUSTER_CONFIG_OFFSETS_PARTITIONS) != NULL) {
@@ -55,14 +54,13 @@ static uint32_t coordinators_wanted(const struct metadata_fsm *m)
     return metadata_fsm_nodes(m) > METADATA_MEMBERS_OLD_MAX ? METADATA_COORDINATORS_MAX : SMALL_CLUSTER_COORDINATORS;
 }
 
-/* The metadata is current now. Create the groups only if they really do not exist, and if every node understands the
- * command. */
+/* The metadata is current now. Create the groups only if they really do not exist. */
 static void create_known(struct task *t, void *unused)
 {
     const struct metadata_fsm *m = service_metadata(t->service);
     Cairn__Command__MetadataCommand *command;
 
-    if (metadata_fsm_coordinators(m) == NULL && metadata_fsm_version(m) >= METADATA_COORDINATORS_VERSION &&
+    if (metadata_fsm_coordinators(m) == NULL &&
         control_place_coordinators(service_control(t->service), coordinators_wanted(m), &command) == 0) {
         task_propose(t, command, SERVICE_FIND_TIMEOUT_MS, NULL);
         cairn__command__metadata_command__free_unpacked(command, NULL);
@@ -126,7 +124,7 @@ void service_find_coordinator(struct service *s, const struct service_context *c
     f->error = 0;
     f->node = 0;
     f->address = "";
-    if (f->group[0] == '\0' || !service_id_fits(s, f->group)) {
+    if (f->group[0] == '\0' || !service_id_fits(f->group)) {
         answer(f, ERR_INVALID_GROUP);
         return;
     }

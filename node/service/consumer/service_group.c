@@ -4,7 +4,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "node/fsm/cluster_features.h"
 #include "node/fsm/consumer/consumer_loss.h"
 #include "node/fsm/coordinator/streams_topology.h"
 #include "node/fsm/metadata/name_history.h"
@@ -303,7 +302,6 @@ static void before(const struct service_groups *g, struct coordinator_op *op)
         op->u.join.uuid = env_random_uuid(s->env);
         break;
     case COORDINATOR_COMMIT:
-        op->u.commit.ordered = metadata_fsm_version(service_metadata(s)) >= CONSUMER_ORDERED_METADATA_VERSION;
         resolve(s, op->u.commit.parts, op->u.commit.n_parts, true);
         authorize_parts(g, op->u.commit.parts, op->u.commit.n_parts);
         break;
@@ -470,7 +468,6 @@ void service_group_resume(struct service_group_call *call, int error)
         return;
     }
     call->op.u.request.revision = metadata_fsm_revision(service_metadata(s));
-    call->op.u.request.saves_restarts = metadata_fsm_version(service_metadata(s)) >= GROUP_RESTART_VERSION;
     shards_submit(cluster_shards(service_cluster(s)), call->op.group, &call->op.op);
 }
 
@@ -546,13 +543,11 @@ static void losses_counted(struct service_lag *lag)
 /* A deleted group takes its offsets with it, so its retry topic must remember which retries it had finished. */
 static bool needs_evaluation(const struct service *s, const struct service_groups *g, const struct coordinator_op *op)
 {
-    uint32_t version = metadata_fsm_version(service_metadata(s));
-
     if (g->resets) {
-        return version >= CONSUMER_LOSS_METADATA_VERSION && service_may(s, g->ctx, ACL_READ, ACL_GROUP, group_named(op));
+        return service_may(s, g->ctx, ACL_READ, ACL_GROUP, group_named(op));
     }
-    return op->verb == COORDINATOR_DELETE && version >= GROUP_ACCOUNT_VERSION &&
-           queue_retry_topic(service_metadata(s), group_named(op)) != NULL && service_may(s, g->ctx, ACL_DELETE, ACL_GROUP, group_named(op));
+    return op->verb == COORDINATOR_DELETE && queue_retry_topic(service_metadata(s), group_named(op)) != NULL &&
+           service_may(s, g->ctx, ACL_DELETE, ACL_GROUP, group_named(op));
 }
 
 /* Returns whether losses_counted() follows. */

@@ -54,7 +54,7 @@ uint32_t service_coordinator_of(const struct service *s, const char *group);
  * - COORDINATOR_JOIN: the service fills in @uuid. Set @rebalance_timeout_ms < 0 to use the session timeout (version 0),
  *   @id_required from version 4, and @skip_assignment_known from version 9.
  * - COORDINATOR_BEAT: the service chooses @member if it is NULL. @session_timeout_ms and @interval_ms are the client's
- *   wishes, or 0. ERR_VERSION: the cluster's version is too old.
+ *   wishes, or 0.
  * - COORDINATOR_LEAVE: besides the request's error, each member has its own in u.leave.members[i].error (versions 0 to
  *   2 return that one as the request's error).
  * - Parts (commit, fetch, forget) name their topic by @topic, or by @topic_name if @topic is nil. If the topic does not
@@ -182,7 +182,7 @@ struct service_lag_part {
         int64_t rejected;
         int64_t dead;
         int64_t lag;
-        int64_t end_offset; /* 0: the leader runs an older release */
+        int64_t end_offset;
         int64_t due_offset; /* 0: it is the start offset */
         int64_t overdue_ms;
         uint32_t unfinished;
@@ -215,7 +215,7 @@ struct service_lag {
     bool all;                         /* report every group that this node coordinates; the answer allocates @groups */
     bool rough;                       /* @lag_ms may be estimated, to spare the disks */
     bool retire;                      /* the groups are about to be deleted: store how far they have read GROUP.retry */
-    /* Clear the groups' counts of lost and dropped records. Errors of a group: ERR_VERSION, ERR_BUSY, ERR_NOT_COORDINATOR. */
+    /* Clear the groups' counts of lost and dropped records. Errors of a group: ERR_BUSY, ERR_NOT_COORDINATOR. */
     bool acknowledge;
     struct lag_filter { /* see LagFilter in native.proto */
         const char *topic; /* NULL: there is none */

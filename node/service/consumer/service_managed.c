@@ -23,25 +23,25 @@ static int32_t choose(const struct metadata_fsm *m, const char *of_group, int32_
 }
 
 /* For the verbs that store a group's ids. */
-static int check_ids(const struct service *s, struct coordinator_op *op)
+static int check_ids(struct coordinator_op *op)
 {
     struct coordinator_beat *b = &op->u.beat;
 
     switch (op->verb) {
     case COORDINATOR_JOIN:
-        if (!service_id_fits(s, op->u.join.group)) {
+        if (!service_id_fits(op->u.join.group)) {
             return ERR_INVALID_GROUP;
         }
-        return service_id_fits(s, op->u.join.instance) ? 0 : ERR_INVALID;
+        return service_id_fits(op->u.join.instance) ? 0 : ERR_INVALID;
     case COORDINATOR_COMMIT:
-        return service_id_fits(s, op->u.commit.group) ? 0 : ERR_INVALID_GROUP;
+        return service_id_fits(op->u.commit.group) ? 0 : ERR_INVALID_GROUP;
     case COORDINATOR_BEAT:
         if (b->share != SHARE_NO && strlen(b->group) >= QUEUE_NAME_SIZE) {
             b->text = "the id of a share group has at most 249 bytes";
             return ERR_INVALID;
         }
-        if (!service_id_fits(s, b->group) || !service_id_fits(s, b->instance)) {
-            b->text = SERVICE_LONG_IDS_TEXT;
+        if (!service_id_fits(b->group) || !service_id_fits(b->instance)) {
+            b->text = "the id of the group or of its instance is too long";
             return ERR_INVALID;
         }
         return 0;
@@ -83,21 +83,13 @@ static int prepare_streams(struct service *s, const struct service_context *ctx,
     return rv;
 }
 
-static uint32_t version_needed(const struct coordinator_beat *b)
-{
-    if (b->streams != NULL) {
-        return STREAMS_GROUPS_VERSION;
-    }
-    return b->share != SHARE_NO ? QUEUE_METADATA_VERSION : CONSUMER_MANAGED_METADATA_VERSION;
-}
-
 int service_managed_prepare(struct service *s, struct service_group_call *call)
 {
     const struct metadata_fsm *m = service_metadata(s);
     const char *policy = cluster_config_text(m, CLUSTER_CONFIG_GROUPS_MIGRATION);
     struct coordinator_beat *b = &call->op.u.beat;
     const char *session;
-    int rv = check_ids(s, &call->op);
+    int rv = check_ids(&call->op);
 
     if (rv != 0) {
         return rv;
@@ -108,15 +100,6 @@ int service_managed_prepare(struct service *s, struct service_group_call *call)
     }
     if (call->op.verb != COORDINATOR_BEAT) {
         return 0;
-    }
-    rv = metadata_fsm_require(m, version_needed(b), NULL, NULL);
-    if (rv == ERR_NOT_FORMED) {
-        b->text = "the new group protocol waits until every seed node has started once";
-        return ERR_NOT_COORDINATOR;
-    }
-    if (rv != 0) {
-        b->text = "the new group protocol needs an upgraded cluster: run \"cairn cluster upgrade --finalize\"";
-        return ERR_VERSION;
     }
     for (uint32_t i = 0; i < b->n_names; i++) {
         rv = authorize_topic(s, call->request->ctx, b->group, b->names[i]);

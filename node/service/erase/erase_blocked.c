@@ -1,5 +1,4 @@
 /* Partitions that cannot proceed. The nodes report them, and the job ends the round without their topics. */
-#include "node/fsm/cluster_features.h"
 #include "node/service/erase/erase_internal.h"
 #include "node/shard/erase/erase.h"
 
@@ -118,7 +117,7 @@ void erase_choose_excepted(struct task *t)
     size_t n = erase_list_blocked(((const struct erase_leader *)job_state(t))->report, items);
     struct erase_pass *pass = t->state;
 
-    for (size_t i = 0; i < n && metadata_fsm_version(service_metadata(t->service)) >= ERASURE_EXCEPT_VERSION; i++) {
+    for (size_t i = 0; i < n; i++) {
         if (items[i]->topic != 0) {
             pass->excepted[pass->n_excepted++] = items[i]->topic;
         }

@@ -5,7 +5,6 @@
 #include <string.h>
 #include <sys/param.h>
 
-#include "node/fsm/cluster_features.h"
 #include "node/fsm/metadata/metadata_restore_job.h"
 #include "node/fsm/partition/erasure_message.h"
 #include "node/service/erase/erase_internal.h"
@@ -113,13 +112,13 @@ void erase_handle_round(struct task *t, void *data)
     qsort(groups, poll->shard.n_groups, sizeof *groups, by_group);
     poll->shard.groups = groups;
     poll->shard.op.run = erase_poll_run;
-    poll->shard.rounds = (struct erase_rounds){
-        .newest = e->newest.id,
-        .group_end = e->newest.group_end,
-        .copy_in_ms = (uint64_t)MAX(0, time_left_ms(t->service, RETENTION_PART)),
-        .spares_unmatched = metadata_fsm_version(m) >= ERASURE_ONE_COPY_VERSION && erase_deadline_ms(t->service) == 0,
-        .clean = e->clean_round,
-        .replace_in_ms = (uint64_t)MAX(0, time_left_ms(t->service, REPLACE_PART))};
+    poll->shard.rounds =
+        (struct erase_rounds){.newest = e->newest.id,
+                              .group_end = e->newest.group_end,
+                              .copy_in_ms = (uint64_t)MAX(0, time_left_ms(t->service, RETENTION_PART)),
+                              .spares_unmatched = erase_deadline_ms(t->service) == 0,
+                              .clean = e->clean_round,
+                              .replace_in_ms = (uint64_t)MAX(0, time_left_ms(t->service, REPLACE_PART))};
     cairn__native__erasure_peer_response__init(&poll->response);
     poll->response.clean_round = poll->response.done_round = e->newest.id;
     poll->response.once_ms = INT64_MAX;

@@ -6,7 +6,6 @@
 #include <string.h>
 #include <sys/param.h>
 
-#include "node/fsm/cluster_features.h"
 #include "node/fsm/metadata/queue_rules.h"
 #include "node/fsm/partition/erase_keys.h"
 #include "node/service/admin/service_census.h"
@@ -30,7 +29,7 @@ struct erase_call {
     struct erase_items copies;
     /* ERASE_KEYS */
     struct erase_keys keys;
-    ErasureResult **results; /* one for each topic; none before ERASURE_RESULTS_VERSION */
+    ErasureResult **results; /* one for each topic */
     size_t n_results;
     unsigned n_submissions;
     bool moved_on;     /* a partition has said so in the present one */
@@ -76,7 +75,7 @@ static void leader_responded(struct task *t, struct peer_response *r)
         end_call(t, ERR_UNKNOWN_OUTCOME, "the metadata leader does not respond: see \"cairn erase describe\"", NULL);
         return;
     }
-    if (!is_current && metadata_fsm_version(service_metadata(t->service)) >= ERASURE_VERSION) {
+    if (!is_current) {
         no_leader.kind = (char *)(uintptr_t)"metadata";
         no_leader.text = (char *)(uintptr_t)"the metadata leader does not respond: run \"cairn cluster check\"";
         status.holds = holds;
@@ -144,8 +143,7 @@ static void commit_change(struct task *t)
     }
     checksums.topics = request->topics;
     checksums.n_topics = request->n_topics;
-    if (request->action == ERASE_ACTION(KEYS) && c->error == 0 && checksums.n_values > 0 &&
-        metadata_fsm_version(service_metadata(t->service)) >= ERASED_KEYS_VERSION) {
+    if (request->action == ERASE_ACTION(KEYS) && c->error == 0 && checksums.n_values > 0) {
         change.checksums = &checksums;
     }
     change.step = c->call->request->action == ERASE_ACTION(NOW) ? ERASURE_STEP(NOW) : ERASURE_STEP(KEYS);
@@ -183,7 +181,7 @@ static void submit_next(struct task *t)
     }
     uint64_t *group = &c->groups[c->next_group++];
     request.group = *group;
-    request.request = c->n_results > 0 ? c->keys.request : 0;
+    request.request = c->keys.request;
     request.since = c->keys.since;
     request.groups = c->targets;
     request.n_groups = c->n_targets;
@@ -333,7 +331,7 @@ static void submit_keys(struct task *t)
     }
 }
 
-/* A node that is silent or older has no objection. */
+/* A node that is silent has no objection. */
 static void node_measured(struct task *t, struct peer_response *r)
 {
     const ErasurePeerResponse *response = r->message;
@@ -356,7 +354,7 @@ static void check_topics(struct task *t, void *data)
     for (size_t i = 0; i < request->n_topics && c->error == 0; i++) {
         c->error = erase_check_topic(m, request->topics[i], c->text);
     }
-    if (c->error == 0 && metadata_fsm_version(m) >= ERASURE_RESULTS_VERSION && !prepare_results(t)) {
+    if (c->error == 0 && !prepare_results(t)) {
         return;
     }
     if (request->dry_run && request != &c->check && c->n_results > 0 && c->error != 0) { /* it can still count */
@@ -437,7 +435,7 @@ static int check_confirmation(const struct metadata_fsm *m, const Cairn__Native_
             return ERR_NOT_FOUND;
         }
     }
-    return metadata_fsm_require(m, RESTORE_ERASURES_VERSION, "confirmations of erasures", text);
+    return 0;
 }
 
 static int check_request(const struct service *s, const Cairn__Native__EraseRequest *request, char *text)
@@ -454,9 +452,7 @@ static int check_request(const struct service *s, const Cairn__Native__EraseRequ
         (void)snprintf(text, ERRMSG_SIZE, "the request needs a topic, and 1 to %u keys", ERASE_KEYS_MAX);
         return ERR_INVALID;
     }
-    return request->action == ERASE_ACTION(STATUS)
-               ? 0
-               : metadata_fsm_require(service_metadata(s), ERASURE_VERSION, "erasure", text);
+    return 0;
 }
 
 /* Before the command reads the topics, it asks whether its request would be refused, and which topics it may read. */

@@ -7,7 +7,7 @@
 #include "proto/native/erase.pb-c.h"
 
 /* Serves @request, which is borrowed until @done. That runs once, perhaps inside the call; @text and @response are
- * borrowed. Errors: ERR_VERSION, ERR_LEADER_NOT_READY, ERR_UNKNOWN_OUTCOME, ERR_INVALID, ERR_UNKNOWN_TOPIC,
+ * borrowed. Errors: ERR_LEADER_NOT_READY, ERR_UNKNOWN_OUTCOME, ERR_INVALID, ERR_UNKNOWN_TOPIC,
  * ERR_REFUSED, ERR_SHUTDOWN, ERR_NOMEM. */
 struct service_erase {
     const Cairn__Native__EraseRequest *request;

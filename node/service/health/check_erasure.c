@@ -5,7 +5,6 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "node/fsm/cluster_features.h"
 #include "node/fsm/metadata/cluster_config.h"
 #include "node/fsm/metadata/metadata_erasure.h"
 #include "node/service/erase/service_erase.h"
@@ -62,14 +61,10 @@ void check_erasure_deadline(struct check *c)
               status.now_ms > status.due_ms ? "has missed" : "is about to miss", cause);
 }
 
-static const char *fix_for_blocked(const struct check *c, const Cairn__Native__ErasureItem *item)
+static const char *fix_for_blocked(const Cairn__Native__ErasureItem *item)
 {
     if (strcmp(item->text, erase_reason_text(ERASE_FULL)) != 0) {
         return "cairn erase describe";
-    }
-    if (item->topic != 0 && metadata_fsm_version(service_metadata(c->service)) < EXTRACT_SEGMENTS_VERSION) {
-        return "finish the upgrade, after which the copy needs less room: cairn cluster upgrade --finalize; or raise "
-               "log.max.bytes on that node, or delete records there";
     }
     return "raise log.max.bytes on that node, or delete records there: cairn topic delete-records --help";
 }
@@ -80,7 +75,7 @@ void check_erasure_blocked(struct check *c)
     size_t n = service_erase_blocked(c->service, items);
 
     if (n > 0) {
-        check_add(c, CHECK_WARNING, "erasure_blocked", fix_for_blocked(c, items[0]),
+        check_add(c, CHECK_WARNING, "erasure_blocked", fix_for_blocked(items[0]),
                   "The erasure of deleted data cannot proceed in %s on node %u%s: %s",
                   items[0]->name[0] != '\0' ? items[0]->name : "the log", items[0]->node, n > 1 ? " and elsewhere" : "",
                   items[0]->text);

@@ -80,10 +80,8 @@ void check_listeners(struct check *c, uint32_t node)
     if (report == NULL) {
         return;
     }
-    bool is_old = report->n_usages == 0; /* release 0.5.0 has its faults only among the listeners */
-
-    for (size_t i = 0; i < (is_old ? report->n_listeners : report->n_suspects); i++) {
-        const Cairn__Native__ProbedListener *l = is_old ? report->listeners[i] : report->suspects[i];
+    for (size_t i = 0; i < report->n_suspects; i++) {
+        const Cairn__Native__ProbedListener *l = report->suspects[i];
         bool has_own_finding = l->outcome == PROBE_NO_TLS && (condition & NODE_CERTIFICATE_INVALID) != 0;
         if (probe_has_failed(l->outcome) && !has_own_finding) {
             add_finding(c, node, l);

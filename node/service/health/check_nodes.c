@@ -363,8 +363,8 @@ static void check_node(struct check *c, const struct metadata_node *n, uint32_t 
     }
 }
 
-/* An older program may not have the check of node/replaced.c, and in a container no file is ever replaced. Each node
- * looks, because the one that checks the whole cluster may be an older one. */
+/* In a container, no file is ever replaced, so node/replaced.c cannot notice an upgrade. Each node looks, because the
+ * one that checks the whole cluster may run the older program. */
 void check_programs(struct check *c)
 {
     const struct metadata_fsm *m = service_metadata(c->service);
@@ -452,8 +452,7 @@ static void check_settings(struct check *c, const struct metadata_fsm *m)
     /* While a node runs an older program, check_programs() gives the next step. */
     if (metadata_fsm_version(m) < METADATA_COMMAND_VERSION &&
         metadata_fsm_version_possible(m) == METADATA_COMMAND_VERSION) {
-        check_add(c, CHECK_WARNING, "upgrade_not_finalized",
-                  "cairn cluster upgrade --finalize (--dry-run lists the records that it would delete)",
+        check_add(c, CHECK_WARNING, "upgrade_not_finalized", "cairn cluster upgrade --finalize",
                   "All nodes know cluster version %u, but the cluster still uses %u", metadata_fsm_version_possible(m),
                   metadata_fsm_version(m));
     }

@@ -268,9 +268,6 @@ static bool review_own(struct listener_review *r, const struct probe_peers *peer
     l->announced.outcome = v.fault.outcome;
     l->announced.answered_node = v.fault.answered_node;
     l->announced.is_unused = l->used_ago_ms[NEED_CONNECTION] > LISTENER_USE_MS;
-    if (v.fault.outcome == PROBE_NONE && offers[NEED_TLS] != 0 && offers[NEED_HOST_NAME] == 0) {
-        l->announced.outcome = PROBE_HOST_NOT_NAMED;
-    }
     return v.resigns;
 }
 
@@ -292,7 +289,7 @@ static bool review_missing(struct listener_review *r, const struct probe_peers *
     return v.resigns;
 }
 
-/* Older programs and nodes without probes say nothing about their clients. */
+/* Nodes without probes say nothing about their clients. */
 static bool knows_all_clients(const struct service *s, const struct probe_peers *peers)
 {
     const struct metadata_fsm *m = service_metadata(s);
@@ -303,7 +300,7 @@ static bool knows_all_clients(const struct service *s, const struct probe_peers 
         alive += service_node_alive(s, metadata_fsm_node_at(m, i)->node);
     }
     for (const struct probe_peer *p = peers->items; p < peers->items + peers->n; p++) {
-        reporting += p->report != NULL && p->report->n_usages > 0;
+        reporting += p->report != NULL;
     }
     return reporting >= alive;
 }

@@ -14,7 +14,6 @@
 #define FIRST_REPORT_MS 30000    /* a peer that has run for so long without a report does not take part */
 #define PAUSE_ROUNDS 5           /* of service_probes_pause() */
 #define STARVED_ROUNDS 5         /* a lack of file descriptors explains failed probes for so long */
-#define FIRST_PROGRAM_VERSION 11 /* programs that know only older cluster versions ignore reports */
 
 typedef Cairn__Native__ListenerReport Report;
 typedef Cairn__Native__ProbedListener Listener;
@@ -198,8 +197,7 @@ static void run_round(struct task *t)
     review_listeners(t->service, all);
     for (uint32_t i = 0; i < metadata_fsm_nodes(m); i++) {
         const struct metadata_node *n = metadata_fsm_node_at(m, i);
-        if (n->node != all->peers.self && n->version_max >= FIRST_PROGRAM_VERSION &&
-            cluster_node_alive(service_cluster(t->service), n->node)) {
+        if (n->node != all->peers.self && cluster_node_alive(service_cluster(t->service), n->node)) {
             send_report(job_of(t)->instance, all, n->node);
         }
     }

@@ -1,6 +1,6 @@
 /* Nodes probe each other's advertised listeners, because no other traffic shows that clients cannot connect. In each
  * round, a node sends every peer a report with its own listeners and their use, and with the results of its probes of
- * that peer. It probes only addresses from such reports, so a node with an older program, or without probes, is never
+ * that peer. It probes only addresses from such reports, so a node without probes is never
  * probed. Each node reviews its own listeners (listener_review.h), and gives up its leaderships while one is faulty.
  * Hub thread. */
 #ifndef CAIRN_SERVICE_PROBES_H

@@ -49,10 +49,6 @@ static void offsets_fetched(struct task *t, void *data)
         resume.history_offsets = f->history->offsets;
         resume.history_ms = f->history->times_ms;
         resume.n_history_offsets = resume.n_history_ms = COMMITS_KEPT;
-        resume.joined_ms = resume.asked_ms;
-        resume.offset = MAX(f->history->offsets[COMMIT_UNDONE], f->history->offsets[COMMIT_NEWEST + 1]);
-        resume.next_offset = f->history->offsets[COMMIT_NEWEST];
-        resume.next_ms = f->history->times_ms[COMMIT_NEWEST];
         m.resume = &resume;
     }
     peer_respond(t, &m);

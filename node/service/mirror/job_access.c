@@ -6,7 +6,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "node/fsm/cluster_features.h"
 #include "node/service/access/rule_warnings.h"
 #include "node/service/access/service_access.h"
 #include "node/service/admin/mirror_ownership.h"
@@ -23,7 +22,6 @@
 #define ITEMS_AT_ONCE 300 /* the longest ones still fit into a command */
 #define COUNT_PAUSE_MS 60000
 #define USER_PREFIX "User:"
-#define OLD_PRINCIPAL_MAX 1023 /* bytes; Cairn before 0.4.0 truncates longer ones in its response */
 
 /* Kafka's numbers. */
 enum { FILTER_ANY = 1 };
@@ -120,9 +118,6 @@ static const char *role_remedy(const struct mirror_round *round, const Acl *rule
 {
     const struct access_copy *c = round->state;
 
-    if (metadata_fsm_version(service_metadata(round->service)) < ACCESS_ROLES_VERSION) {
-        return "run \"cairn cluster upgrade --finalize\", because this cluster has no roles yet";
-    }
     /* Another product's groups may have other members than the roles here, so an operator must ask for their rules. */
     if (c->members.items == NULL && !round_mirror(round)->spec->role_acls) {
         return "copy such rules as those of roles with \"cairn mirror alter --role-acls\"";
@@ -160,10 +155,6 @@ static void take_rule(struct mirror_round *round, const struct kafka_describe_ac
     const char *remedy = valid && is_role ? role_remedy(round, rule) : NULL;
     if (remedy != NULL) {
         (void)snprintf(why, sizeof why, "it is for a role");
-    } else if (valid && from->principal.length == OLD_PRINCIPAL_MAX && !c->with_subjects &&
-               mirror_source_is_cairn(round_mirror(round)->spec)) {
-        (void)snprintf(why, sizeof why, "the source may have truncated the name");
-        remedy = "upgrade the source to release 0.4.0; then repeat --acls, unless the mirror has --sync-acls";
     }
     valid = valid && remedy == NULL;
     c->n_skipped += !valid;
@@ -282,17 +273,13 @@ static void read_rules(struct task *task)
                               .once = mirror->spec->copy_acls,
                               .count_pause_ms = COUNT_PAUSE_MS,
                               .spec_revision = mirror->spec_revision};
-    c->counts = !c->syncs && !c->once && !mirror->spec->acls_copied && mirror_syncs(mirror) &&
-                metadata_fsm_version(service_metadata(round->service)) >= MIRROR_SYNC_VERSION;
+    c->counts = !c->syncs && !c->once && !mirror->spec->acls_copied && mirror_syncs(mirror);
     round_list_topics(round, "acls_not_copied", NULL);
     round_start(round, c->syncs || c->once || c->counts || (mirror->spec->acls_copied && mirror_syncs(mirror)));
-    /* Without spec.acls_copied, only the notes name the rules that were skipped. */
-    round->keeps_notes = c->job.idle && metadata_fsm_version(service_metadata(round->service)) < MIRROR_SYNC_VERSION;
     if (!round->job->ended) {
         *all = standard;
         all->with_subjects = mirror_source_is_cairn(mirror->spec);
-        all->with_roles =
-            all->with_subjects && metadata_fsm_version(service_metadata(round->service)) >= ACCESS_ROLES_VERSION;
+        all->with_roles = all->with_subjects;
         r->request = (struct mirror_request){.api = KAFKA_API_DESCRIBE_ACLS, .body = all};
         round_send(round, r, rules_received);
     }
@@ -473,7 +460,7 @@ static void change_item(struct mirror_round *round, ProtobufCMessage *here, Prot
     }
 }
 
-/* Kafka, and Cairn before 0.4.0, do not show the rules for schema subjects. */
+/* Kafka does not show the rules for schema subjects. */
 static void compare_local_item(struct mirror_round *round, ProtobufCMessage *item, struct local_items *report)
 {
     const struct access_copy *c = round->state;
@@ -625,7 +612,7 @@ static void clear_request(struct task *task)
     log_event(round->service->env->logger, c->n_skipped > 0 ? LOG_WARN : LOG_INFO, "mirror_acls_copied",
               "mirror=%s copied=%zu skipped=%zu", spec.name, c->source.n, c->n_skipped);
     spec.copy_acls = false;
-    spec.acls_copied = metadata_fsm_version(service_metadata(round->service)) >= MIRROR_SYNC_VERSION;
+    spec.acls_copied = true;
     set.id = round->job->key;
     set.spec_revision = c->spec_revision;
     set.spec = &spec;

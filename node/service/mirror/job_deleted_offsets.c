@@ -6,7 +6,6 @@
 #include <stdlib.h>
 #include <xxhash.h>
 
-#include "node/fsm/cluster_features.h"
 #include "node/service/mirror/job_groups.h"
 #include "node/service/mirror/mirror_sync.h"
 #include "node/service/queue/service_queue.h"
@@ -138,7 +137,7 @@ void job_list_copies(struct task *task)
     struct mirror_round *round = task->state;
     struct local_copies *c = round_alloc(round, 1, sizeof *c);
 
-    if (c == NULL || metadata_fsm_version(service_metadata(round->service)) < MIRROR_REMOVALS_VERSION) {
+    if (c == NULL) {
         return;
     }
     c->here = task_own(task, message_new(request.base.descriptor), message_free);

@@ -3,7 +3,6 @@
 #include <string.h>
 #include <sys/param.h>
 
-#include "node/fsm/cluster_features.h"
 #include "node/service/admin/mirror_ownership.h"
 #include "node/service/mirror/mirror_readiness.h"
 #include "node/service/service_internal.h"
@@ -64,8 +63,8 @@ static void keys_received(struct task *task, struct mirror_request *request)
         }
         if (r->error_code != 0) {
             obstacle = kafka_error_name(r->error_code);
-        } else if (source == NULL || metadata_fsm_version(metadata) < ERASED_KEYS_VERSION) {
-            obstacle = "both clusters need cluster version 12";
+        } else if (source == NULL) {
+            obstacle = "the source does not list them";
         } else if (t != NULL && known->source != JOB_SOURCE_GONE) {
             compare_topic(round, t, source);
             if (MAX(erased_keys_count(source), erased_keys_count(t->erased_keys)) >= ERASED_KEYS_COMPARED) {

@@ -6,7 +6,6 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
-#include "node/fsm/cluster_features.h"
 #include "node/service/mirror/mirror_readiness.h"
 #include "node/service/service_view.h"
 #include "node/service/task/peer.h"
@@ -254,12 +253,6 @@ void job_compare_local_state(struct task *task)
     const struct metadata_fsm *m = service_metadata(round->service);
     LocalState request = CAIRN__CLUSTER__MIRROR_LOCAL_STATE__INIT;
 
-    if (metadata_fsm_version(m) < MIRROR_READINESS_VERSION) {
-        round_note(round, "offsets_not_compared", NULL, -1,
-                   "offsets that clients have committed in this cluster are compared with the source's only after "
-                   "\"cairn cluster upgrade\"");
-        return;
-    }
     struct comparison *all = new_comparison(round);
     request.mirror = round->job->key;
     for (uint32_t i = 0; all != NULL && i < metadata_fsm_nodes(m); i++) {

@@ -7,7 +7,6 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-#include "node/fsm/cluster_features.h"
 #include "node/fsm/metadata/queue_rules.h"
 #include "node/service/admin/mirror_ownership.h"
 #include "node/service/mirror/job_groups.h"
@@ -63,7 +62,7 @@ static void take_letters(struct mirror_round *round, struct retries_reader *read
     void *open = p->letters_end > 0 ? round_alloc(round, size, 1) : NULL;
 
     if (p->letters_end < 0 && p->partition_index == 0) {
-        warn_of_letters(round, reader, "the source needs cluster version 10");
+        warn_of_letters(round, reader, "the source does not list them");
     } else if (p->open_letters_count >= QUEUE_OPEN_LETTERS_MAX) {
         warn_of_letters(round, reader, "too many older ones are open");
     }
@@ -231,7 +230,7 @@ void job_read_letters(struct task *task)
     char name[CLUSTER_CONFIG_KEY_SIZE];
     char room[CLUSTER_CONFIG_KEY_SIZE];
 
-    if (!mirror_source_is_cairn(round_mirror(round)->spec) || metadata_fsm_version(m) < MIRROR_REMOVALS_VERSION) {
+    if (!mirror_source_is_cairn(round_mirror(round)->spec)) {
         return;
     }
     cluster_config_for_each (setting, m) {
@@ -268,7 +267,7 @@ static void await_start(struct mirror_round *round, const struct job_topic *fail
     if (has_records && n_known < failed->n_partitions) {
         round_block(round, NOT_COPIED, failed->name, -1,
                     "the source does not tell which retries of group \"%.200s\" are pending, so all of its earlier "
-                    "failures would be retried again: upgrade the source to release 0.3.0, or let the retries "
+                    "failures would be retried again: let the retries "
                     "drain there, and exclude and delete this topic here",
                     group);
     }

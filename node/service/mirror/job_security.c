@@ -146,7 +146,7 @@ static void settings_received(struct task *task, struct mirror_request *request)
     } else {
         round_note(round, "security_hidden", NULL, -1, "the security settings are not compared, because %s",
                    text.length == 0 ? "the mirror's user lacks DescribeConfigs on the source's cluster"
-                                    : "the source is older than release 0.5.0");
+                                    : "the source does not list them");
     }
     json_decref(there);
     json_decref(here);

@@ -22,7 +22,7 @@ struct mirror_edit {
     char *local_configs[MIRROR_LIST_MAX];
     char *patterns[2][MIRROR_PATTERNS_MAX];
 };
-/* Errors, with @text: ERR_NOT_FOUND, ERR_EXISTS, ERR_INVALID, and those of metadata_fsm_require(). */
+/* Errors, with @text: ERR_NOT_FOUND, ERR_EXISTS, ERR_INVALID. */
 int mirror_edit(const struct service *s, const Cairn__Native__ChangeMirrorRequest *request, struct mirror_edit *out,
                 char *text) MUST_USE;
 

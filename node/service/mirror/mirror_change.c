@@ -3,7 +3,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "node/fsm/cluster_features.h"
 #include "node/fsm/metadata/cluster_config.h"
 #include "node/service/mirror/mirror_admin.h"
 #include "node/service/mirror/mirror_secrets.h"
@@ -141,20 +140,10 @@ static int edit_registry(const Request *request, struct mirror_edit *e, char *te
 }
 
 /* What a mirror keeps in sync beside its topics. */
-static int edit_sync(const struct service *s, const Request *request, struct mirror_edit *e, char *text)
+static int edit_sync(const Request *request, struct mirror_edit *e, char *text)
 {
-    size_t listed =
-        request->n_groups + request->n_excluded_groups + request->n_local_configs + request->n_copied_configs;
     Cairn__Native__MirrorSpec *spec = &e->spec;
 
-    if (request->role_acls && metadata_fsm_require(service_metadata(s), ACCESS_ROLES_VERSION, "roles", text) != 0) {
-        return ERR_VERSION;
-    }
-    if (metadata_fsm_version(service_metadata(s)) < MIRROR_SYNC_VERSION) {
-        return listed == 0 && !request->sync_acls && !request->sync_quotas
-                   ? 0
-                   : metadata_fsm_require(service_metadata(s), MIRROR_SYNC_VERSION, "these mirror options", text);
-    }
     if (e->mirror != NULL && e->mirror->state == MIRROR_PROMOTED) {
         spec->sync_acls = false; /* if it adds topics again, it must not undo the changes since its promotion */
         spec->sync_quotas = false;
@@ -195,11 +184,6 @@ static int check_switchover(const struct metadata_mirror *mirror, const Request 
 
 static int find_mirror(const struct service *s, const Request *request, const struct metadata_mirror **out, char *text)
 {
-    int rv = metadata_fsm_require(service_metadata(s), MIRROR_VERSION, "mirrors", text);
-
-    if (rv != 0) {
-        return rv;
-    }
     *out = metadata_fsm_mirror_named(service_metadata(s), request->name);
     if (*out != NULL && mirror_action_of(request) == MIRROR_CREATE) {
         snprintf(text, ERRMSG_SIZE, "mirror \"%s\" already exists", request->name);
@@ -218,12 +202,6 @@ int mirror_edit(const struct service *s, const Request *request, struct mirror_e
     uint32_t nodes = metadata_fsm_nodes_staying(service_metadata(s));
     int rv = find_mirror(s, request, &e->mirror, text);
 
-    if (rv == 0 && request->secrets != NULL && (request->secrets->oauth != NULL || request->secrets->aws != NULL)) {
-        rv = metadata_fsm_require(service_metadata(s), MIRROR_TOKEN_VERSION, "mirrors with OAuth or AWS IAM", text);
-    }
-    if (rv == 0 && request->switchover != NULL) {
-        rv = metadata_fsm_require(service_metadata(s), MIRROR_SWITCHOVER_VERSION, "switchovers", text);
-    }
     if (rv != 0) {
         return rv;
     }
@@ -264,7 +242,7 @@ int mirror_edit(const struct service *s, const Request *request, struct mirror_e
     if (rv == 0) {
         rv = check_patterns(request->excluded_groups, request->n_excluded_groups, text);
     }
-    return rv != 0 ? rv : edit_sync(s, request, e, text);
+    return rv != 0 ? rv : edit_sync(request, e, text);
 }
 
 /* ---- commands ---- */
@@ -284,7 +262,7 @@ static void committed(struct cluster_proposal *proposal, int error, const struct
     snprintf(c->text, sizeof c->text, "%s", reply != NULL ? reply->text : "");
     if (error == 0) {
         c->response->revision = metadata_fsm_revision(service_metadata(c->service));
-        c->response->syncs = metadata_fsm_version(service_metadata(c->service)) >= MIRROR_SYNC_VERSION;
+        c->response->syncs = true;
     }
     finish(c, error);
 }
@@ -513,11 +491,8 @@ static int reverse_topic(struct service_mirror_change *c)
     Cairn__Native__ReverseTopic reverse = *c->request->reverse;
     const struct metadata_mirror *mirror;
     struct uuid id;
-    int rv = metadata_fsm_require(service_metadata(c->service), MIRROR_REVERSE_VERSION, "reversed mirrors", c->text);
+    int rv = find_mirror(c->service, c->request, &mirror, c->text);
 
-    if (rv == 0) {
-        rv = find_mirror(c->service, c->request, &mirror, c->text);
-    }
     if (rv != 0) {
         return rv;
     }

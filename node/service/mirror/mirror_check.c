@@ -142,7 +142,6 @@ struct source_topic *source_check_topic(const struct source_check *c, struct kaf
 static void judge_configs(struct source_check *c, const struct kafka_describe_configs_response_result *result)
 {
     struct source_topic *t = source_check_topic(c, result->resource_name);
-    uint32_t version = metadata_fsm_version(service_metadata(c->service));
     struct mirror_config config;
 
     if (t == NULL || (t->exists && result->error_code != KAFKA_ERROR_TOPIC_AUTHORIZATION_FAILED)) {
@@ -153,15 +152,11 @@ static void judge_configs(struct source_check *c, const struct kafka_describe_co
     } else if (result->error_code != 0) {
         NOTE(c, MIRROR_WARNING, "source_error", t->name, "The source does not describe the topic's configs: %s",
              kafka_error_name(result->error_code));
-    } else if (mirror_is_failed_queue(result, version, config.why)) {
-        NOTE(c, MIRROR_WARNING, "topic_not_copied", t->name, "The topic is %s", config.why);
-        t->added = false;
-        return;
     } else if (mirror_check_format(result, config.why) != 0) {
         NOTE(c, MIRROR_ERROR, "source_not_supported", t->name, "The topic cannot be copied: %s", config.why);
     }
     for (int32_t i = 0; i < result->configs_count; i++) {
-        if (mirror_judge_config(&result->configs[i], version, &config) == MIRROR_CONFIG_IGNORED ||
+        if (mirror_judge_config(&result->configs[i], &config) == MIRROR_CONFIG_IGNORED ||
             metadata_mirror_config_is_local(c->spec, config.key)) {
             continue;
         }

@@ -10,7 +10,6 @@
 #include <stdlib.h>
 #include <sys/param.h>
 
-#include "node/fsm/cluster_features.h"
 #include "node/fsm/metadata/cluster_config.h"
 #include "node/service/mirror/mirror_job.h"
 #include "node/service/mirror/mirror_rules.h"
@@ -137,7 +136,6 @@ static void change_committed(struct task *task, int error, const struct metadata
 static void propose(struct mirror_discovery *d, Cairn__Command__MetadataCommand *command)
 {
     assert(!d->proposing);
-    command->version = MAX(command->version, METADATA_CONFIGS_TRUSTED_VERSION);
     d->proposing = true;
     task_propose(d->round->task, command, PROPOSAL_TIMEOUT_MS, change_committed);
 }
@@ -168,11 +166,11 @@ static bool must_reset(const struct metadata_topic *t, const struct mirror_confi
 }
 
 /* A config that conflicts with tiering here is left out, so that the topic still gets the others. */
-static enum mirror_config_verdict judge_for_topic(const struct metadata_fsm *m, const struct metadata_topic *t,
+static enum mirror_config_verdict judge_for_topic(const struct metadata_topic *t,
                                                   const struct kafka_describe_configs_response_config *from,
                                                   struct mirror_config *c)
 {
-    enum mirror_config_verdict verdict = mirror_judge_config(from, metadata_fsm_version(m), c);
+    enum mirror_config_verdict verdict = mirror_judge_config(from, c);
 
     if (t == NULL || t->tiering.epoch == 0 || verdict == MIRROR_CONFIG_IGNORED) {
         return verdict;
@@ -206,7 +204,7 @@ static void find_changes(struct mirror_discovery *d, const struct metadata_topic
     out->n = 0;
     for (int32_t i = 0; i < from->configs_count && out->n < METADATA_CONFIGS_MAX; i++) {
         struct mirror_config *c = &out->items[out->n];
-        enum mirror_config_verdict verdict = judge_for_topic(service_metadata(d->service), t, &from->configs[i], c);
+        enum mirror_config_verdict verdict = judge_for_topic(t, &from->configs[i], c);
         if (stays_local(d, t, c->key, verdict)) {
             continue;
         }
@@ -258,7 +256,6 @@ static void create_topic(struct mirror_discovery *d, const struct metadata_mirro
     create.n_configs = changes->n;
     command = *placed;
     command.create_topic = &create;
-    command.version = MIRROR_VERSION;
     propose(d, &command);
     message_free(placed);
 }
@@ -322,13 +319,8 @@ static void copy_configs(struct mirror_discovery *d, const struct metadata_mirro
 {
     const struct kafka_describe_configs_response_result *from = configs_of_topic(d, t == NULL);
     struct changes *changes;
-    char why[ERRMSG_SIZE];
 
     if (from == NULL) {
-        return;
-    }
-    if (t == NULL && mirror_is_failed_queue(from, metadata_fsm_version(service_metadata(d->service)), why)) {
-        note(d, "topic_not_copied", d->topic, "%s", why);
         return;
     }
     if (t == NULL && mirror->state == MIRROR_PROMOTED) {
@@ -444,7 +436,7 @@ static void read_configs(struct task *task)
     }
     d->at = 0;
     d->configs_body = (struct kafka_describe_configs_request){.resources = d->resources, .resources_count = n};
-    d->configs_body.with_origin_ids = metadata_fsm_version(service_metadata(d->service)) >= ORIGIN_ID_VERSION;
+    d->configs_body.with_origin_ids = true;
     round_send(d->round, d->configs, configs_received);
 }
 

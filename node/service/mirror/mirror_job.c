@@ -289,10 +289,8 @@ void mirror_round_stop(struct task *t)
 {
     struct mirror_round *round = t->state;
 
-    if (t->status == TASK_FINISHED && !round->keeps_notes) {
-        round_show_notes(round);
-    }
     if (t->status == TASK_FINISHED) { /* job_restart_round() also finishes it, but does not count it */
+        round_show_notes(round);
         bool reached_end = round->job->status.rounds > round->rounds_before;
         ((struct mirror_job *)round->state)->compared_ms = reached_end ? MAX(round->began_ms, 1) : 0;
     }

@@ -92,7 +92,6 @@ struct mirror_round {
     struct mirror_notes notes;
     uint32_t notes_max; /* further ones are dropped */
     bool reports_stops; /* each stopped partition gets a note that blocks */
-    bool keeps_notes;   /* its own do not replace the older ones */
     struct arena arena;
 };
 

@@ -4,7 +4,6 @@
 #include <stdlib.h>
 #include <sys/param.h>
 
-#include "node/fsm/cluster_features.h"
 #include "node/fsm/metadata/metadata_fsm.h"
 #include "node/fsm/metadata/queue_rules.h"
 #include "proto/record/record_batch.h"
@@ -122,23 +121,6 @@ int mirror_select_groups(const Cairn__Native__MirrorSpec *spec, const char *cons
     return rv;
 }
 
-/* The name alone does not tell: "payments.failed" may be an application's topic. */
-bool mirror_is_failed_queue(const struct kafka_describe_configs_response_result *topic, uint32_t version, char *why)
-{
-    if (version >= MIRROR_SYNC_VERSION) {
-        return false;
-    }
-    for (int32_t i = 0; ends_with(topic->resource_name, QUEUE_FAILED_SUFFIX) && i < topic->configs_count; i++) {
-        if (is(topic->configs[i].name, "errors.deadletterqueue.group.enable") && is(topic->configs[i].value, "true")) {
-            snprintf(why, ERRMSG_SIZE,
-                     "not copied: it holds a group's pending retries, which must drain at the source, or run \"cairn "
-                     "cluster upgrade --finalize\" here");
-            return true;
-        }
-    }
-    return false;
-}
-
 /* ---- configs ----------------------------------------------------------------------------------------------------- */
 
 bool mirror_config_keeps_records(const char *key)
@@ -148,7 +130,7 @@ bool mirror_config_keeps_records(const char *key)
 }
 
 /* The nearest allowed number is closer to the source's behaviour than the default would be. */
-static void clamp_number(struct mirror_config *c, uint32_t version)
+static void clamp_number(struct mirror_config *c)
 {
     const struct topic_config_key *k = topic_config_find(c->key);
     char *end;
@@ -157,8 +139,7 @@ static void clamp_number(struct mirror_config *c, uint32_t version)
     if (k == NULL || (k->type != TOPIC_CONFIG_INT && k->type != TOPIC_CONFIG_LONG) || end == c->value || *end != '\0') {
         return;
     }
-    bool too_early = version < LARGE_MESSAGES_VERSION && topic_config_exceeds_batch(c->key, c->value);
-    long long nearest = MIN(MAX(number, k->min), too_early ? RECORD_BATCH_SIZE_MAX : k->max);
+    long long nearest = MIN(MAX(number, k->min), k->max);
     if (nearest != number) {
         snprintf(c->value, sizeof c->value, "%lld", nearest);
         snprintf(c->why, sizeof c->why, "not copied exactly: %.64s=%lld. This cluster uses its %s, %lld", c->key,
@@ -167,7 +148,7 @@ static void clamp_number(struct mirror_config *c, uint32_t version)
 }
 
 enum mirror_config_verdict mirror_judge_config(const struct kafka_describe_configs_response_config *config,
-                                               uint32_t version, struct mirror_config *out)
+                                               struct mirror_config *out)
 {
     char why[ERRMSG_SIZE];
 
@@ -194,7 +175,7 @@ enum mirror_config_verdict mirror_judge_config(const struct kafka_describe_confi
     if (out->value[0] == '\0') {
         snprintf(out->value, sizeof out->value, "%s", topic_config_from_kafka(out->key, ""));
     }
-    clamp_number(out, version);
+    clamp_number(out);
     if (metadata_check_config(out->key, out->value, why) != 0) {
         snprintf(out->why, sizeof out->why, "not copied: %.240s", why);
         return MIRROR_CONFIG_REFUSED;

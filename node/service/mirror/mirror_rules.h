@@ -26,10 +26,6 @@ int mirror_select_topics(const Cairn__Native__MirrorSpec *spec, const struct kaf
 int mirror_select_groups(const Cairn__Native__MirrorSpec *spec, const char *const *names, uint32_t n,
                          bool *selected) MUST_USE;
 
-/* Whether a selected topic is a GROUP.failed topic that cannot be copied at this cluster @version: its queue would
- * start at offset 0 here and retry every old failure. @why (ERRMSG_SIZE) says so. */
-bool mirror_is_failed_queue(const struct kafka_describe_configs_response_result *topic, uint32_t version, char *why);
-
 enum mirror_config_verdict {
     MIRROR_CONFIG_COPIED,
     MIRROR_CONFIG_IGNORED, /* it means nothing here, and nobody has set it for this topic */
@@ -44,7 +40,7 @@ struct mirror_config {
 };
 
 enum mirror_config_verdict mirror_judge_config(const struct kafka_describe_configs_response_config *config,
-                                               uint32_t version, struct mirror_config *out);
+                                               struct mirror_config *out);
 /* Whether another value of this config can delete records, or let repeated ones in. */
 bool mirror_config_keeps_records(const char *key);
 

@@ -1,6 +1,5 @@
 /* The part of "cairn mirror check" that sends each broker ApiVersions, DescribeLogDirs, ListGroups, and DescribeGroups
  * and DescribeConfigs for its groups. So every advertised address is tried too. */
-#include "node/fsm/cluster_features.h"
 #include "node/service/mirror/source_check.h"
 #include "proto/kafka/kafka_error.h"
 
@@ -107,12 +106,7 @@ static void groups_listed(struct task *task, struct mirror_request *request)
     }
     for (int32_t i = 0; i < m->groups_count; i++) {
         text_of(m->groups[i].group_id, group, sizeof group);
-        if (string_is(m->groups[i].group_type, "streams") &&
-            metadata_fsm_version(service_metadata(c->service)) < STREAMS_GROUPS_VERSION) {
-            NOTE(c, MIRROR_WARNING, "streams_protocol", NULL,
-                 "Group \"%s\" uses group.protocol=streams: run \"cairn cluster upgrade --finalize\" before it moves",
-                 group);
-        } else if (string_is(m->groups[i].group_type, "share")) {
+        if (string_is(m->groups[i].group_type, "share")) {
             NOTE(c, MIRROR_NOTE, "share_group", NULL,
                  "Share group \"%s\" will continue at its oldest unfinished record, so it may get finished records "
                  "again",

@@ -306,7 +306,7 @@ void service_decoded_dead_letters(struct service *s, const struct service_contex
         return;
     }
     if (task_count(s, &kind) >= DECODINGS_MAX) {
-        done(data, ERR_BUSY, service_queue_error_text(ERR_BUSY), NULL);
+        done(data, ERR_BUSY, err_text(ERR_BUSY), NULL);
         return;
     }
     t = task_new(s, &kind);

@@ -1,54 +1,12 @@
-/* What the hub does for letters and leaders from before origin ids (node/fsm/metadata/topic_origins.h). */
+/* What the hub does for letters from before origin ids (node/fsm/metadata/topic_origins.h). */
 #include <string.h>
 
-#include "node/fsm/cluster_features.h"
 #include "node/fsm/metadata/topic_origins.h"
 #include "node/service/queue/service_queue_internal.h"
-#include "proto/native/merge.h"
-#include "proto/native/trace.h"
-
-#define ALL_PERIODS_MAX 1000 /* in a request */
-
-bool queue_has_older_nodes(const struct service *s)
-{
-    return metadata_fsm_version_possible(service_metadata(s)) < ORIGIN_ID_VERSION;
-}
 
 static const struct name_period *newest_period(const struct service *s, const struct metadata_topic *topic)
 {
     return s->queues->book != NULL ? topic_origins_named(s->queues->book->origins, topic->name) : NULL;
-}
-
-static int add_period(const struct name_period *from, const char *topic, Cairn__Native__QueueAsk *ask)
-{
-    if (ask->n_periods == ALL_PERIODS_MAX) {
-        return ERR_TOO_BIG;
-    }
-    Cairn__Native__NamePeriod *p = message_add(ask, "periods");
-    if (p == NULL || !trace_set_text(&p->name, from->name) || !trace_set_text(&p->topic, topic)) {
-        return ERR_NOMEM;
-    }
-    p->since_ms = from->since_ms;
-    p->until_ms = from->next != NULL ? from->next->since_ms : INT64_MAX;
-    return 0;
-}
-
-int queue_add_periods(const struct service *s, const struct metadata_topic *topic, bool is_filter,
-                      Cairn__Native__QueueAsk *ask)
-{
-    const struct name_period *newest = newest_period(s, topic);
-    int rv = 0;
-
-    if (!queue_has_older_nodes(s) || newest == NULL || (newest->previous == NULL && newest->earlier_name == NULL)) {
-        return 0;
-    }
-    for (const struct name_period *p = newest; p != NULL && rv == 0; p = p->earlier_name) {
-        rv = add_period(p, topic->name, ask);
-    }
-    for (const struct name_period *p = newest; is_filter && p != NULL && rv == 0; p = p->previous) {
-        rv = p->topic == NULL ? add_period(p, topic->name, ask) : 0;
-    }
-    return rv;
 }
 
 static bool is_undated(const struct name_period *p)

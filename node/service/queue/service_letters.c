@@ -3,17 +3,14 @@
 #include <string.h>
 #include <sys/param.h>
 
-#include "node/fsm/metadata/topic_origins.h"
 #include "node/service/queue/service_queue_internal.h"
 #include "node/service/service_audit.h"
 #include "node/service/service_view.h"
-#include "node/shard/queue/queue_match_compat.h"
 #include "proto/native/merge.h"
 
 #define LETTERS_TIMEOUT_MS 3000
 #define NOT_COMPARED                                                                                                   \
-    "these records may have other letters or retries, which deliver them too: a partition did not answer, or its "     \
-    "leader runs a release before 0.6.0"
+    "these records may have other letters or retries, which deliver them too: a partition did not answer"
 #define OTHERS_STAY_OPEN                                                                                               \
     "other letters with the same origin, key and value were open. A redrive delivers those records unless these "      \
     "letters are discarded too: see \"cairn dead list\""
@@ -33,7 +30,6 @@ struct searching {
     uint32_t next_partition; /* 0: this is the last one */
     bool changes;
     bool has_copied_origin;
-    bool has_older_nodes;
     service_letters_cb done;
     void *data;
     Cairn__Native__QueueAsk *ask;
@@ -91,26 +87,17 @@ static Cairn__Native__QueueAnswer *keep_page(struct task *t, struct peer_respons
     return task_own(t, m, message_free);
 }
 
-/* Sends @ask with the present rows, in a form that all leaders know. */
+/* Sends @ask with the present rows. */
 static void send_origins(struct task *t, Cairn__Native__QueueAsk ask, uint64_t deadline_ms, peer_response_cb *cb,
                          void *data)
 {
-    struct searching *search = t->state;
-    Cairn__Native__QueueCountRequest old;
-    int64_t room[MATCH_ROWS_MAX];
-
-    if (!search->has_older_nodes) {
-        ask.match = &search->origins;
-    } else if (search->origins.n_states > 0) {
-        old = match_request_to_old(&search->origins, room);
-        ask.count = &old;
-    }
+    ask.match = &((struct searching *)t->state)->origins;
     queue_call_leader(t, &ask, deadline_ms, cb, data);
 }
 
 static Cairn__Native__MatchResponse match_of(const Cairn__Native__QueueAnswer *m)
 {
-    return m->match != NULL ? *m->match : match_response_from_old(m->letter_states);
+    return m->match != NULL ? *m->match : (Cairn__Native__MatchResponse)CAIRN__NATIVE__MATCH_RESPONSE__INIT;
 }
 
 /* Makes a row for each letter of @m, sorted by hash. False: out of memory. */
@@ -119,7 +106,7 @@ static bool set_origins(struct task *t, const Cairn__Native__QueueAnswer *m)
     struct searching *search = t->state;
     Cairn__Native__MatchRequest *rows = &search->origins;
     const Cairn__Native__MatchResponse found = match_of(m);
-    size_t n = MIN(MIN(found.n_record_hashes, m->letters->n_letters), MATCH_ROWS_MAX);
+    size_t n = MIN(MIN(found.n_record_hashes, found.n_topic_hashes), MATCH_ROWS_MAX);
 
     rows->record_hashes = task_alloc(t, n + 1, sizeof *rows->record_hashes);
     rows->topic_hashes = task_alloc(t, n + 1, sizeof *rows->topic_hashes);
@@ -136,12 +123,7 @@ static bool set_origins(struct task *t, const Cairn__Native__QueueAnswer *m)
             rows->topic_hashes[at] = rows->topic_hashes[at - 1];
         }
         rows->record_hashes[at] = found.record_hashes[i];
-        rows->topic_hashes[at] = 0;
-        if (i < found.n_topic_hashes) {
-            rows->topic_hashes[at] = found.topic_hashes[i];
-        } else if (topic_origins_is_unique(t->service->queues->book->origins, m->letters->letters[i]->original_topic)) {
-            rows->topic_hashes[at] = MATCH_BY_NAME;
-        }
+        rows->topic_hashes[at] = found.topic_hashes[i];
     }
     return true;
 }
@@ -378,20 +360,17 @@ static int check_letters(struct service *s, const struct service_context *ctx,
     return rv;
 }
 
-/* The letters of a deleted topic show its name, and no other topic can select them. False: out of memory. */
-static bool add_periods(struct task *t, const char *name)
+/* The letters of a deleted topic show its name, and no other topic can select them. */
+static void warn_of_shared_name(struct task *t, const char *name)
 {
-    const struct metadata_fsm *m = service_metadata(t->service);
-    const struct metadata_topic *topic = metadata_fsm_topic_named(m, name);
+    const struct metadata_topic *topic = metadata_fsm_topic_named(service_metadata(t->service), name);
     struct searching *search = t->state;
-    int rv = topic != NULL ? queue_add_periods(t->service, topic, true, search->ask) : 0;
 
-    if (rv == ERR_TOO_BIG || (topic != NULL && queue_has_shared_name(t->service, topic, NULL))) {
+    if (topic != NULL && queue_has_shared_name(t->service, topic, NULL)) {
         search->warning =
             "the topic has shared a name with another one, and Cairn cannot tell all their letters apart: "
             "check them with \"cairn dead list\", without a topic";
     }
-    return rv != ERR_NOMEM;
 }
 
 void service_dead_letters(struct service *s, const struct service_context *ctx,
@@ -412,7 +391,7 @@ void service_dead_letters(struct service *s, const struct service_context *ctx,
     struct task *t = rv == 0 && s->queues->listings < QUEUE_LISTINGS_MAX ? task_new(s, &kind) : NULL;
     if (t == NULL) {
         rv = rv != 0 ? rv : ERR_BUSY;
-        done(data, rv, text[0] != '\0' ? text : service_queue_error_text(rv), NULL);
+        done(data, rv, text[0] != '\0' ? text : err_text(rv), NULL);
         return;
     }
     const struct metadata_topic *topic = metadata_fsm_topic_named(service_metadata(s), service_letters_topic(s, &m));
@@ -425,13 +404,9 @@ void service_dead_letters(struct service *s, const struct service_context *ctx,
     search->done = done;
     search->data = data;
     search->ctx = ctx;
-    search->has_older_nodes = queue_has_older_nodes(s);
     cairn__native__match_request__init(&search->origins);
     search->ask = task_own(t, message_copy(&to_leader.base), message_free);
-    if (search->ask != NULL && !add_periods(t, m.topic)) {
-        task_cancel(t);
-        return;
-    }
+    warn_of_shared_name(t, m.topic);
     /* All letters of a record have the same key and topic, so those two filters leave none of them behind. */
     bool takes_all = m.reason[0] == '\0' && m.since_ms == 0 && m.until_ms == 0 && m.max_letters == 0 &&
                      m.from->end_offset != m.from->offset + 1;

@@ -4,7 +4,6 @@
 #include <string.h>
 #include <sys/param.h>
 
-#include "node/fsm/cluster_features.h"
 #include "node/fsm/metadata/schedule_routes.h"
 #include "node/service/queue/service_queue_internal.h"
 #include "node/shard/once/once.h"
@@ -268,8 +267,7 @@ static void start_move(void *service, struct queue_parcel *batch)
     }
     ((struct move *)t->state)->batch = batch;
     int rv = check_target(service_metadata(s), batch);
-    if (batch->size == 0 &&
-        (metadata_fsm_version(service_metadata(s)) < ERASURE_RESULTS_VERSION || MUTANT(ERASE_ALLOWS_LATE_MOVE))) {
+    if (batch->size == 0 && MUTANT(ERASE_ALLOWS_LATE_MOVE)) {
         return_batch(t, 0);
     } else if (s->queues->moving_bytes >= MOVING_MAX_BYTES ||
                metadata_fsm_group_restorable(service_metadata(s), batch->from)) { /* nothing leaves a deleted topic */
@@ -332,18 +330,8 @@ int service_queues_ready(struct service *s)
         return s->ending ? ERR_SHUTDOWN : ERR_LEADER_NOT_READY;
     }
     m = service_metadata(s);
-    if (metadata_fsm_version(m) < QUEUE_METADATA_VERSION) {
-        return metadata_fsm_require(m, QUEUE_METADATA_VERSION, NULL, NULL) == ERR_NOT_FORMED ? ERR_LEADER_NOT_READY
-                                                                                             : ERR_VERSION;
-    }
     bool published = s->queues->book != NULL && !s->queues->publish_failed;
     return published && s->queues->book->revision == metadata_fsm_revision(m) ? 0 : publish_rules(s);
-}
-
-const char *service_queue_error_text(int error)
-{
-    return error == ERR_VERSION ? "queues need an upgraded cluster: run \"cairn cluster upgrade --finalize\""
-                                : err_text(error);
 }
 
 const struct queue_rules *service_queue_rules(const struct service *s, const char *group)

@@ -14,11 +14,10 @@
 #define SHARE_EPOCH_OPEN 0
 #define SHARE_EPOCH_CLOSE (-1)
 
-/* Whether there can be queues. Errors: ERR_LEADER_NOT_READY, ERR_VERSION, ERR_SHUTDOWN, ERR_NOMEM. */
+/* Whether there can be queues. Errors: ERR_LEADER_NOT_READY, ERR_SHUTDOWN, ERR_NOMEM. */
 int service_queues_ready(struct service *s) MUST_USE;
 /* Gives the shards the rules of the current metadata, if queues are in use. Otherwise the next tick or request does. */
 void service_queues_publish(struct service *s);
-const char *service_queue_error_text(int error);
 /* After service_queues_ready(). Valid until the next verb. */
 const struct queue_rules *service_queue_rules(const struct service *s, const char *group);
 /* The rules of all groups, as of the last tick or request. NULL: no group has any. */

@@ -30,11 +30,6 @@ void queue_call_leader(struct task *t, const Cairn__Native__QueueAsk *request, u
 bool queue_request_changes(const Cairn__Native__QueueAsk *request); /* it is an operator's, and has an effect */
 /* What all verbs begin with. */
 int queue_admit_group(struct service *s, const struct service_context *ctx, const char *group) MUST_USE;
-bool queue_has_older_nodes(const struct service *s); /* some run a release without origin ids */
-/* Tells such leaders which copies are of @topic. A filter also selects those of deleted topics with its name.
- * Errors: ERR_TOO_BIG it has had more names than were added; ERR_NOMEM. */
-int queue_add_periods(const struct service *s, const struct metadata_topic *topic, bool is_filter,
-                      Cairn__Native__QueueAsk *ask) MUST_USE;
 /* These two are for warnings about letters without an origin id. Whether @name (NULL: any) has passed between @topic
  * and another topic at an unknown time: */
 bool queue_has_shared_name(const struct service *s, const struct metadata_topic *topic, const char *name);

@@ -37,11 +37,6 @@ static void take_history(struct task *t, const Cairn__Cluster__TopicOffsets *m)
     const Cairn__Cluster__GroupResume *from = m->resume;
     struct resuming *r = t->state;
 
-    if (from->asked_ms == 0) {
-        r->resume.reset_ms = from->reset_ms;
-        r->resume.undated_offset = r->resume.partition < m->n_committed ? m->committed[r->resume.partition] : 0;
-        return;
-    }
     /* The request has arrived between then and now. If the coordinator's clock disagrees, its times are corrected. */
     int64_t shift_ms = MIN(MAX(from->asked_ms, r->sent_ms), service_wall_ms(t->service)) - from->asked_ms;
     r->resume.reset_ms = from->reset_ms + shift_ms;
@@ -52,13 +47,12 @@ static void take_history(struct task *t, const Cairn__Cluster__TopicOffsets *m)
 }
 
 /* Two clocks can be compared only to within the time that the response took. */
-static bool should_ask_again(const struct task *t, const Cairn__Cluster__GroupResume *from)
+static bool should_ask_again(const struct task *t)
 {
     const struct resuming *r = t->state;
 
-    return from->asked_ms != 0 && service_wall_ms(t->service) - r->sent_ms > SLOW_RESPONSE_MS &&
-           r->requests < REQUESTS_MAX && env_now_ms(t->service->env) < r->deadline_ms &&
-           !MUTANT(REPLAY_TRUSTS_SLOW_RESPONSE);
+    return service_wall_ms(t->service) - r->sent_ms > SLOW_RESPONSE_MS && r->requests < REQUESTS_MAX &&
+           env_now_ms(t->service->env) < r->deadline_ms && !MUTANT(REPLAY_TRUSTS_SLOW_RESPONSE);
 }
 
 static void ask_coordinator(struct task *t);
@@ -67,12 +61,12 @@ static void resume_received(struct task *t, struct peer_response *response)
 {
     const Cairn__Cluster__TopicOffsets *m = response->message;
 
-    if (response->error != 0 && response->error != ERR_VERSION) {
+    if (response->error != 0) {
         task_finish(t); /* the partition asks again */
         return;
     }
-    if (response->error == 0 && m->resume != NULL) {
-        if (should_ask_again(t, m->resume)) {
+    if (m->resume != NULL) {
+        if (should_ask_again(t)) {
             ask_coordinator(t);
             return;
         }

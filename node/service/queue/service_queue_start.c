@@ -17,11 +17,9 @@ static void start_time_received(struct task *t, struct peer_response *response)
 {
     struct opening *o = t->state;
     const Cairn__Native__QueueAnswer *m = response->message;
-    int64_t began_ms = response->error == 0 ? m->began_ms : 0;
 
-    /* ERR_MALFORMED: an older program does not know the request. After other errors the partition tries again. */
-    if (response->error == 0 || response->error == ERR_MALFORMED) {
-        o->request.offset = began_ms != 0 && began_ms <= o->lookup.oldest_ms ? 0 : o->lookup.start;
+    if (response->error == 0) { /* otherwise the partition tries again */
+        o->request.offset = m->began_ms != 0 && m->began_ms <= o->lookup.oldest_ms ? 0 : o->lookup.start;
         task_on_shard(t, o->op.raft_group, &o->op.op, NULL);
     }
     task_when_idle(t, task_finish);

@@ -5,7 +5,6 @@
 #include <string.h>
 #include <sys/param.h>
 
-#include "node/fsm/cluster_features.h"
 #include "node/fsm/metadata/cluster_config.h"
 #include "node/fsm/metadata/offsets_topic.h"
 #include "node/service/admin/mirror_ownership.h"
@@ -44,8 +43,7 @@ static void check_cluster(struct restore_preview *p)
     if (p->spec.open_early && p->spec.n_inherited == POINT_ORIGINS_MAX) {
         preview_refuse(p, ERR_REFUSED, RESTORE_ORIGINS_TEXT);
     }
-    if (metadata_fsm_require(m, MAX(RESTORE_VERSION, p->saved.point->cluster_version), "restores of this backup",
-                             text) != 0) {
+    if (metadata_fsm_require(m, p->saved.point->cluster_version, "restores of this backup", text) != 0) {
         preview_refuse(p, ERR_VERSION, "%s", text);
     }
     if (p->tiered != NULL && cluster_config_text(m, CLUSTER_CONFIG_BUCKET_URL)[0] == '\0') {
@@ -255,7 +253,7 @@ void preview_check_plan(struct restore_preview *p, const struct restore_forecast
     foresee(p, forecast->space.error, forecast->space.text);
     foresee(p, forecast->schemas.error, forecast->schemas.text);
     foresee(p, forecast->error, forecast->text);
-    if (preview_is_dry_run(p) && p->spec.applies_erasures) {
+    if (preview_is_dry_run(p)) {
         warn_about_unapplied_erasures(p);
     }
 }

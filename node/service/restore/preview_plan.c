@@ -1,5 +1,4 @@
 /* What a restore of a preview's point would bring: its topics, their sizes, and the partitions that are out of date. */
-#include "node/fsm/cluster_features.h"
 #include "node/fsm/metadata/cluster_config.h"
 #include "node/service/restore/preview_internal.h"
 
@@ -68,7 +67,7 @@ static void note_topic(struct restore_preview *p, const struct metadata_topic *t
     if (p->tiered == NULL && (t->rules.tier.enabled || topic->remote_bytes > 0)) {
         p->tiered = t->name;
     }
-    if (p->spec.applies_erasures && t->rules.compacts) {
+    if (t->rules.compacts) {
         p->spec.compacted[p->spec.n_compacted++] = t->partitions[0].group;
     }
     p->spec.tiered = p->tiered != NULL;
@@ -131,11 +130,9 @@ static void note_points(struct restore_preview *p)
 
 void preview_fill_plan(struct restore_preview *p)
 {
-    uint32_t version = metadata_fsm_version(service_metadata(p->task->service));
-
     p->spec.time_ms = p->saved.point->time_ms;
-    p->spec.undoable = version >= RESTORE_UNDO_VERSION;
-    p->spec.applies_erasures = version >= RESTORE_ERASURES_VERSION;
+    p->spec.undoable = true;
+    p->spec.applies_erasures = true;
     note_contents(p);
     note_points(p);
     note_expiry(p);

@@ -1,7 +1,6 @@
 /* Turns the lost segments that a pass has found into the job's list, in which neighbours are one range of offsets. */
 #include <stdlib.h>
 
-#include "node/fsm/cluster_features.h"
 #include "node/service/restore/restore_copy.h"
 
 struct lost_segment {
@@ -101,7 +100,7 @@ bool restore_lost_withdraw(struct task *t, const struct segment_inventory *inven
     const struct restore_job *job = restore_job_of(t->service);
     bool is_outdated = false;
 
-    if (job->n_accepted == 0 || metadata_fsm_version(service_metadata(t->service)) < RESTORE_RECOVERED_VERSION) {
+    if (job->n_accepted == 0) {
         return false;
     }
     struct loss_list *list = calloc(1, sizeof *list);

@@ -5,7 +5,6 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "node/fsm/cluster_features.h"
 #include "node/fsm/metadata/cluster_config.h"
 #include "node/fsm/metadata/metadata_backup.h"
 #include "node/fsm/metadata/metadata_erasure.h"
@@ -287,50 +286,6 @@ static void warn_about_defaults(const struct service *s, const struct restore_sa
     }
 }
 
-/* The oldest request in @m for a restored topic, unless it had left the bucket at the point. NULL: there is none. */
-static const ErasureResult *first_undone_erasure(const struct metadata_fsm *m, const struct restore_saved *saved,
-                                                 const Cairn__Native__RestoreSpec *spec)
-{
-    const struct metadata_erasure *e = metadata_fsm_erasure(m);
-
-    for (uint32_t i = 0; i < e->n_results; i++) {
-        const ErasureResult *r = e->results[i];
-        const struct metadata_partition *p = metadata_fsm_partition_of_group(saved->metadata, r->first_group);
-        bool is_undone = m == saved->metadata ? r->bucket_ms == 0 : r->index > metadata_fsm_index(saved->metadata);
-        if (is_undone && p != NULL && restore_selects(saved, spec, p->topic)) {
-            return r;
-        }
-    }
-    return NULL;
-}
-
-/* An older cluster version can neither apply the requests nor store them for a finding. */
-static void warn_about_erasures(const struct service *s, const struct restore_saved *saved,
-                                const Cairn__Native__RestoreSpec *spec, struct restore_notes *notes,
-                                Cairn__Native__RestoreResponse *response)
-{
-    const struct metadata_fsm *own = service_metadata(s);
-    const ErasureResult *r = first_undone_erasure(saved->metadata, saved, spec);
-    char requests[METADATA_NAME_MAX + ERRMSG_SIZE] = "each request that had not left the bucket at the restore point";
-    char time[POINT_TIME_SIZE];
-
-    if (metadata_fsm_erasure(saved->metadata)->keys_index == 0 && metadata_fsm_erasure(own)->keys_index == 0) {
-        return;
-    }
-    if (r == NULL && uuid_equal(metadata_fsm_cluster_id(own), metadata_fsm_cluster_id(saved->metadata))) {
-        r = first_undone_erasure(own, saved, spec);
-    }
-    if (r != NULL) {
-        (void)snprintf(requests, sizeof requests, "request %" PRIu64 " (topic %s, %s) and for all later ones",
-                       r->request, r->topic, point_time_format(r->accepted_ms, time));
-    }
-    restore_warn(notes, response,
-                 "below cluster version %d, a restore can bring back the records of erased keys. Finalize the upgrade "
-                 "before you restore. Otherwise, after the finish and before applications start, repeat \"cairn erase "
-                 "key\" for %s",
-                 RESTORE_ERASURES_VERSION, requests);
-}
-
 void restore_note_left_out(const struct service *s, const struct restore_saved *saved,
                            const Cairn__Native__RestoreSpec *spec, struct restore_notes *notes,
                            Cairn__Native__RestoreResponse *response)
@@ -345,9 +300,6 @@ void restore_note_left_out(const struct service *s, const struct restore_saved *
         restore_warn(notes, response,
                      "the backup has deny rules for roles, but tokens give no roles here. If the source had "
                      "oauth.roles.claim, set it on all nodes");
-    }
-    if (!spec->applies_erasures) {
-        warn_about_erasures(s, saved, spec, notes, response);
     }
     if (saved->damaged[0].kind != OBJECT_NONE) {
         warn_about_old_metadata(saved, spec, notes, response);

@@ -7,7 +7,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "node/fsm/cluster_features.h"
 #include "node/fsm/consumer/consumer_groups.h"
 #include "node/service/consumer/lag_status.h"
 #include "node/service/consumer/offset_import.h"
@@ -130,8 +129,8 @@ static bool is_beside_original(const struct restore_step *step)
     const struct metadata_fsm *m = service_metadata(step->task->service);
     const Cairn__Native__RestoreSpec *spec = step->job->spec;
 
-    return metadata_fsm_version(m) >= RESTORE_UNLISTED_VERSION && spec->new_name[0] != '\0' &&
-           strcmp(spec->new_name, spec->topics[0]) != 0 && metadata_fsm_topic_named(m, spec->topics[0]) != NULL;
+    return spec->new_name[0] != '\0' && strcmp(spec->new_name, spec->topics[0]) != 0 &&
+           metadata_fsm_topic_named(m, spec->topics[0]) != NULL;
 }
 
 static int next_offsets(struct restore_step *step)

@@ -5,7 +5,6 @@
 #include <string.h>
 #include <sys/param.h>
 
-#include "node/fsm/cluster_features.h"
 #include "node/fsm/metadata/cluster_config.h"
 #include "node/service/backup/key_survey.h"
 #include "node/service/restore/preview_internal.h"
@@ -116,9 +115,6 @@ static bool init_options(struct restore_preview *p)
     const Cairn__Native__RestoreRequest *request = p->request;
     Cairn__Backup__Location location = backup_location(p->task->service);
 
-    if (metadata_fsm_version(service_metadata(p->task->service)) < RESTORE_RESUME_VERSION) {
-        return true;
-    }
     if (!backup_location_keep(p->task, &location)) {
         return false;
     }
@@ -157,18 +153,10 @@ static void init_plan(struct restore_preview *p)
     p->spec.salt = (ProtobufCBinaryData){sizeof p->salt, (uint8_t *)p->salt};
 }
 
-static int check_request(const struct service *s, const Cairn__Native__RestoreRequest *m, char *text)
+static int check_request(const Cairn__Native__RestoreRequest *m, char *text)
 {
     const char *problem = NULL;
 
-    if ((m->open_early || m->skips_damaged || m->n_excluded > 0) &&
-        metadata_fsm_require(service_metadata(s), RESTORE_RESUME_VERSION, "--open-early, --skip-damaged and --exclude",
-                             text) != 0) {
-        return ERR_VERSION;
-    }
-    if (cluster_config_check_location(service_metadata(s), m->url, m->endpoint, text) != 0) {
-        return ERR_VERSION;
-    }
     if (m->request_id == 0) {
         problem = "the request has no id";
     } else if (m->n_topics + m->n_excluded > RESTORE_TOPICS_MAX) {
@@ -309,7 +297,7 @@ int restore_preview_request(struct service *s, const Cairn__Native__RestoreReque
         (void)snprintf(text, ERRMSG_SIZE, "this node is examining %d other restores: try again", PREVIEWS_MAX);
         return ERR_BUSY;
     }
-    int rv = check_request(s, request, text);
+    int rv = check_request(request, text);
     return rv != 0 ? rv : begin_preview(s, request, text);
 }
 

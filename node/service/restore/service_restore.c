@@ -4,7 +4,6 @@
 #include <string.h>
 #include <sys/param.h>
 
-#include "node/fsm/cluster_features.h"
 #include "node/fsm/metadata/cluster_config.h"
 #include "node/service/restore/restore_internal.h"
 #include "proto/native/erased_keys.h"
@@ -301,12 +300,7 @@ static void continue_job(struct service_restore *r, bool accepts_loss)
 {
     Cairn__Native__ChangeRestore change = CAIRN__NATIVE__CHANGE_RESTORE__INIT;
     Cairn__Native__RestoreResume resume = CAIRN__NATIVE__RESTORE_RESUME__INIT;
-    char text[ERRMSG_SIZE];
 
-    if (metadata_fsm_require(service_metadata(r->service), RESTORE_RESUME_VERSION, "resumed restores", text) != 0) {
-        fail(r, ERR_VERSION, text);
-        return;
-    }
     if (current_job(r) == NULL) {
         fail(r, ERR_NOT_FOUND, "no restore is in progress");
         return;

@@ -112,7 +112,7 @@ static int add_record(struct describing *d, uint32_t partition)
     const char *why = "its leader does not answer";
 
     q->response->schedules[0]->key_uncertain = d->reported->key_uncertain;
-    if (q->page != NULL && (error == 0 || error == ERR_NOT_FOUND)) { /* an older leader searches for an empty key */
+    if (q->page != NULL && (error == 0 || error == ERR_NOT_FOUND)) {
         q->response->schedules[0]->page = d->reported->page;
         d->reported->page = NULL;
         return 0;

@@ -17,11 +17,6 @@ uint32_t service_registry_version(const struct service *s)
     return metadata_fsm_version(service_metadata(s));
 }
 
-int service_require_registry(const struct service *s, uint32_t version, const char *what, char *text)
-{
-    return metadata_fsm_require(service_metadata(s), version, what, text);
-}
-
 bool service_is_ending(const struct service *s)
 {
     return s->ending;

@@ -37,8 +37,6 @@ void service_import_schema(struct service *s, struct service_schema_import *impo
 /* This node's copy. Another request may change it as soon as the loop goes on. */
 const struct registry *service_registry(const struct service *s);
 uint32_t service_registry_version(const struct service *s); /* the cluster's version */
-/* Whether the cluster's version allows @what. See metadata_fsm_require(). */
-int service_require_registry(const struct service *s, uint32_t version, const char *what, char *text);
 /* The node is closing: the calls below may not be made any more. */
 bool service_is_ending(const struct service *s);
 /* Wait until this node knows all that was committed before. Errors: those of cluster_barrier(). */

@@ -1,7 +1,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "node/fsm/cluster_features.h"
 #include "node/service/task/task_internal.h"
 #include "proto/native/backup_peer.pb-c.h"
 #include "proto/native/census.pb-c.h"

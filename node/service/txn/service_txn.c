@@ -4,26 +4,10 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "node/fsm/cluster_features.h"
 #include "node/fsm/metadata/cluster_config.h"
 #include "node/service/consumer/service_group.h"
 #include "node/service/service_internal.h"
 #include "proto/schema/topic_regex.h"
-
-int service_require_transactions(const struct service *s, char *text)
-{
-    return metadata_fsm_require(service_metadata(s), PARTITION_TRANSACTIONS_METADATA_VERSION, "transactions", text);
-}
-
-bool service_has_transactions(const struct service *s)
-{
-    return service_require_transactions(s, NULL) == 0;
-}
-
-bool service_has_transactions_2(const struct service *s)
-{
-    return metadata_fsm_version(service_metadata(s)) >= TXN_VERSION_2_SINCE;
-}
 
 int service_check_transaction_timeout(const struct service *s, int64_t timeout_ms, char *text)
 {
@@ -119,8 +103,7 @@ void service_txn(struct service *s, const struct service_context *ctx, struct se
     struct txn_request *r = &t->op.request;
 
     service_enter(ctx);
-    r->version_2 = (r->version_2 || r->verb == TXN_INIT || r->verb == TXN_EXPIRED) && service_has_transactions_2(s);
-    r->reserves = metadata_fsm_version(service_metadata(s)) >= TXN_RESERVED_VERSION;
+    r->version_2 = r->version_2 || r->verb == TXN_INIT || r->verb == TXN_EXPIRED;
     t->service = s;
     /* The epoch tells whether an end of version 2 is late, and whoever describes is not the producer. */
     t->op.from.age = (r->verb == TXN_END && r->version_2) || r->verb == TXN_DESCRIBE ? 0 : ctx->age;

@@ -22,12 +22,6 @@
 
 #define SERVICE_TXN_VERIFY_MS 5000 /* a batch waits so long for the coordinator's word */
 
-int service_require_transactions(const struct service *s, char *text); /* see metadata_fsm_require() */
-/* False: the cluster's version is too low. */
-bool service_has_transactions(const struct service *s);
-/* Whether transaction.version is 2: batches and offsets add themselves to their transaction, and its end raises the
- * epoch. Before that, the verbs treat such requests as those of version 1. */
-bool service_has_transactions_2(const struct service *s);
 /* Errors, with @text (ERRMSG_SIZE bytes, or NULL): ERR_TRANSACTION_TIMEOUT. */
 int service_check_transaction_timeout(const struct service *s, int64_t timeout_ms, char *text) MUST_USE;
 /* The age of a client's connection: take it when the connection is made, and again when ApiVersions is answered. */
@@ -118,7 +112,7 @@ void service_txn_ask(struct service *s, struct txn_call *call, uint32_t timeout_
  * partitions, as after a timeout, so that it stays atomic. If the producer has none open there, that is a success. The
  * caller checks the rights. Errors: ERR_PRODUCER_FENCED the transaction has a newer epoch; ERR_TRANSACTION_STATE it is
  * committed; ERR_TRANSACTION_UNVERIFIED a coordinator has not answered in time, and may abort it nevertheless;
- * ERR_VERSION the cluster's version is too low; ERR_UNKNOWN_OUTCOME; those of struct partition_marker. */
+ * ERR_UNKNOWN_OUTCOME; those of struct partition_marker. */
 struct service_txn_abort {
     uint64_t group;
     int64_t producer_id;

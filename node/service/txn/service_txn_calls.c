@@ -348,7 +348,6 @@ void txn_call_leader(struct task *parent, const struct txn_question *request, ui
     struct leader_call *call = t->state;
     call->deadline_ms = timeout_ms == 0 ? 0 : env_now_ms(t->service->env) + timeout_ms;
     call->execution.request = *request;
-    call->execution.request.adds = request->adds && service_has_transactions_2(t->service);
     call->execution.done = attempt_done;
     attempt(t, NULL);
 }

@@ -2,7 +2,6 @@
 #include <stdlib.h>
 #include <sys/param.h>
 
-#include "node/fsm/cluster_features.h"
 #include "node/fsm/metadata/cluster_config.h"
 #include "node/service/service_internal.h"
 #include "node/service/txn/service_txn.h"
@@ -56,7 +55,6 @@ static const struct task_kind marking_kind = {
  * consumer of an old client could then fetch offsets that a committed transaction has replaced. */
 static void report(struct marking *m, task_cb *done)
 {
-    struct service *s = m->task->service;
     struct txn_request r = {.verb = TXN_MARKED, .id = m->txn->id, .number = m->txn->number, .partitions = m->missing};
 
     for (uint32_t i = 0; i < m->txn->n_partitions + m->txn->n_groups; i++) {
@@ -67,7 +65,6 @@ static void report(struct marking *m, task_cb *done)
             m->missing[r.n_partitions++] = m->txn->partitions[i];
         }
     }
-    r.defers = metadata_fsm_version(service_metadata(s)) >= TXN_DEFERRED_VERSION;
     m->report_ms = UINT64_MAX;
     m->marked = (struct txn_op){.op.run = txn_op_run, .group = m->internal, .request = r};
     task_on_shard(m->task, m->internal, &m->marked.op, done);
@@ -318,10 +315,8 @@ void txn_read_coordinator(struct task *t, uint64_t group, bool all, task_cb *cb)
         *sweep = (struct txn_sweep){.op.run = txn_sweep_run, .group = group, .all = all};
         sweep->expiry_ms = cluster_config_number(m, CLUSTER_CONFIG_TRANSACTIONAL_ID_EXPIRY_MS);
         /* A producer may repeat its commit for as long as its transaction could have stayed open. */
-        if (metadata_fsm_version(m) >= ID_EXPIRY_VERSION) {
-            sweep->evict_after_ms =
-                MAX(TXN_EVICT_AFTER_MS, cluster_config_number(m, CLUSTER_CONFIG_TRANSACTION_TIMEOUT_MAX_MS));
-        }
+        sweep->evict_after_ms =
+            MAX(TXN_EVICT_AFTER_MS, cluster_config_number(m, CLUSTER_CONFIG_TRANSACTION_TIMEOUT_MAX_MS));
         task_on_shard(t, group, &sweep->op, cb);
     }
 }
@@ -351,7 +346,7 @@ void service_txns_tick(struct service *s)
 {
     static const struct task_kind kind = {0};
     const struct metadata_topic *all = metadata_fsm_coordinators(service_metadata(s));
-    struct task *t = all != NULL && service_has_transactions(s) ? task_new(s, &kind) : NULL;
+    struct task *t = all != NULL ? task_new(s, &kind) : NULL;
 
     if (t == NULL) {
         return;

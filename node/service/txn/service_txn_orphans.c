@@ -2,7 +2,6 @@
  * an operator aborts. A partition does not know the transactional id, so all coordinators are asked, one at a time. If
  * one of them does not answer, the partition ends nothing. A transaction may have ended in the usual way meanwhile; the
  * marker then finds nothing with its number. */
-#include "node/fsm/cluster_features.h"
 #include "node/service/service_internal.h"
 #include "node/service/task/job.h"
 #include "node/service/txn/service_txn.h"
@@ -136,12 +135,7 @@ void service_txn_abort(struct service *s, const struct service_context *ctx, str
     r->abort = a;
     r->suspect.group = a->group;
     r->lookup = (struct txn_lookup){.op.run = txn_lookup_run, .group = a->group, .producer_id = a->producer_id};
-    int rv = metadata_fsm_require(service_metadata(s), SERVICE_TXN_ABORT_SINCE, NULL, NULL);
-    if (rv != 0) {
-        finish(t, rv);
-    } else {
-        task_on_shard(t, a->group, &r->lookup.op, looked_up);
-    }
+    task_on_shard(t, a->group, &r->lookup.op, looked_up);
 }
 
 /* ---- the job for orphans: each round takes the next shard -------------------------------------------------------- */
@@ -186,7 +180,7 @@ static void resolve(struct task *t)
 
 static uint64_t has_coordinators(struct service *s, uint64_t key)
 {
-    return service_has_transactions(s) && metadata_fsm_coordinators(service_metadata(s)) != NULL;
+    return metadata_fsm_coordinators(service_metadata(s)) != NULL;
 }
 
 const struct job_kind txn_orphans_job = {

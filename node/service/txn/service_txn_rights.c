@@ -9,10 +9,10 @@ int service_txn_authorize(struct service *s, const struct service_context *ctx, 
 {
     int rv = s->ending ? ERR_SHUTDOWN : service_authorize(s, ctx, ACL_TRANSACTIONAL_ID, r->id);
 
-    if (rv == 0 && !service_id_fits(s, r->id)) {
+    if (rv == 0 && !service_id_fits(r->id)) {
         return ERR_INVALID;
     }
-    if (rv == 0 && !service_id_fits(s, r->group)) {
+    if (rv == 0 && !service_id_fits(r->group)) {
         return ERR_INVALID_GROUP;
     }
     if (rv == 0 && r->group != NULL) {

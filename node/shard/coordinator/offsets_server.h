@@ -1,5 +1,5 @@
 /* A coordinator's leader serves its state as a partition of __consumer_offsets (node/fsm/consumer/offsets_log.h).
- * The hub submits these ops only from OFFSETS_TOPIC_VERSION on, because the first of them enables the log. */
+ * The first of these ops enables the log. */
 #ifndef CAIRN_SHARD_OFFSETS_SERVER_H
 #define CAIRN_SHARD_OFFSETS_SERVER_H
 

@@ -45,7 +45,7 @@ struct txn_sweep {
     uint64_t group;
     bool all;
     int64_t expiry_ms;      /* transactional.id.expiration.ms */
-    int64_t evict_after_ms; /* for how long an id must be unused before it may be evicted; 0: none may */
+    int64_t evict_after_ms; /* for how long an id must be unused before it may be evicted */
     int error; /* ERR_NOT_COORDINATOR, ERR_LEADER_NOT_READY, ERR_NOMEM: some may be missing */
     struct txn **txns;
     uint32_t n;

@@ -191,7 +191,7 @@ static void forget_old_offsets_keys(struct txn_coordinator *c)
 static void add_due(struct txn_coordinator *c, struct txn_sweep *sweep)
 {
     const struct txns *txns = txns_of(c);
-    bool crowded = sweep->evict_after_ms != 0 && txns_count(txns) >= TXNS_EVICT_FROM;
+    bool crowded = txns_count(txns) >= TXNS_EVICT_FROM;
     uint64_t pause_ms = MIN((uint64_t)sweep->expiry_ms / 16, crowded ? SCAN_CROWDED_MS : SCAN_EVERY_MS);
 
     for (const struct txn *txn = txns_next_open(txns, NULL); txn != NULL; txn = txns_next_open(txns, txn)) {

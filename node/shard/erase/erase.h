@@ -84,7 +84,7 @@ struct erase_poll {
 void erase_poll_run(struct shard *shard, struct shard_op *op);
 
 /* Commits that the records with these keys are to be erased, up to the present end of the partition. The next round
- * that begins does so. Repeating it with the same secret changes nothing. Needs ERASURE_VERSION.
+ * that begins does so. Repeating it with the same secret changes nothing.
  * Errors: ERR_UNKNOWN_TOPIC, ERR_NOT_LEADER, ERR_LEADER_NOT_READY, ERR_BUSY, ERR_UNKNOWN_OUTCOME, ERR_NOMEM; with
  * @text ERR_INVALID the partition is tiered or being restored, ERR_TOO_BIG too large or too many keys are pending. */
 struct erase_submit {

@@ -14,9 +14,6 @@
 #include "raft/group/snapshot/cut.h"
 #include "raft/wal/wal.h"
 
-/* The index of a larger extract might not fit into its head, unless that is written in segments. */
-#define ERASE_PARTITION_MAX_BYTES (INT64_C(1) << 40)
-
 static bool is_frozen(const struct partition *p)
 {
     return follow_state_of(p->fsm)->frozen;
@@ -343,10 +340,6 @@ static int check_and_propose(struct partition *p, struct erase_submit *submit)
     }
     if (is_frozen(p)) {
         return refuse(submit, ERR_INVALID, "the topic is being restored: finish the restore first");
-    }
-    if (batch_index_bytes(&p->index) > ERASE_PARTITION_MAX_BYTES &&
-        group_extract_segment_bytes(p->replica.group) == 0) {
-        return refuse(submit, ERR_TOO_BIG, "keys cannot be erased from a partition of more than 1 TiB");
     }
     if (erasure_find(e, submit->keys) == NULL && !erasure_has_room(e, submit->keys)) {
         return refuse_as_too_many(submit);

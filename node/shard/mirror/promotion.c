@@ -78,7 +78,7 @@ static struct entry *open_entry(const struct partition *p)
             forgotten.items[0] = p->settings.own_ids.items[0];
         }
     }
-    return follow_open_entry(&forgotten, p->settings.keeps_aborted);
+    return follow_open_entry(&forgotten, true);
 }
 
 /* A consumer that has read records of the source which were never copied asks where their leader epoch ends (KIP-320).

@@ -49,8 +49,7 @@ static void learn(struct env_work *work)
 /* It depends only on what was written, so replicas with the same records have their heads in the same places. */
 static bool segment_is_full(const struct compactor *c)
 {
-    return c->segment_bytes != 0 && compaction_pass_draft(c->pass)->unsaved_bytes >= c->segment_bytes &&
-           !MUTANT(SEGMENT_NEVER_ENDS);
+    return compaction_pass_draft(c->pass)->unsaved_bytes >= c->segment_bytes && !MUTANT(SEGMENT_NEVER_ENDS);
 }
 
 static void filter(struct env_work *work)
@@ -249,8 +248,7 @@ static void step(struct compactor *c, struct compactor_range range)
 
 static bool is_due(const struct partition *p)
 {
-    return compaction_is_due(&p->index, p->fsm) || p->plain_end > 0 || (p->salvages && p->index.extract.end > 0) ||
-           extract_room_is_due(p);
+    return compaction_is_due(&p->index, p->fsm) || p->plain_end > 0 || (p->salvages && p->index.extract.end > 0);
 }
 
 /* A nearly full log waits only for what makes progress, such as the move that will relieve it. It also waits for a full
@@ -319,16 +317,12 @@ static void begin(struct compactor *c, struct partition *p)
     if (!is_due(p) || (should_wait(p) && !p->salvages)) {
         return; /* its next check tries again */
     }
-    int rv = extract_room_claim(p);
-    if (rv == ERR_NO_SPACE) {
-        note_result(p, rv);
-    }
-    if (rv != 0 || group_extract_begin(p->replica.group, &c->ticket) != 0) {
-        extract_room_release(shard_of(c), NULL);
+    if (!pass_room_take_turn(p)) {
         return;
     }
-    if (c->extract_room.exceeds_limit) {
-        group_extract_exceed_limit(p->replica.group, c->ticket);
+    if (group_extract_begin(p->replica.group, &c->ticket) != 0) {
+        pass_room_end_turn(shard_of(c));
+        return;
     }
     bool has_plain = first > 0 && p->index.extract.compacted < p->index.extract.end;
     uint32_t keys_max = compaction_keys_max(shard_of(c)->set->compaction_max_bytes / shard_of(c)->set->count);
@@ -337,7 +331,7 @@ static void begin(struct compactor *c, struct partition *p)
     }
     c->pass = compaction_pass_new(&p->index, p->fsm, p->plain_end, keys_max, env_random(shard_of(c)->env));
     if (c->pass == NULL) {
-        extract_room_release(shard_of(c), NULL);
+        pass_room_end_turn(shard_of(c));
         return;
     }
     c->paced = p->plain_end > 0 || p->index.extract.compacted < p->overdue_end;
@@ -374,7 +368,7 @@ static int finish(struct compactor *c)
     }
     if (rv == 0) {
         shard_of(c)->stats.compactions++;
-        c->head_ms = c->segment_bytes != 0 ? env_now_ms(shard_of(c)->env) : 0;
+        c->head_ms = env_now_ms(shard_of(c)->env);
         p->salvages = p->salvages && d->old.extract.front.end != 0; /* it has not read the earlier segments */
         p->overdue_bytes = 0;
     }
@@ -422,7 +416,7 @@ static void end(struct compactor *c)
     if (c->paced) {
         pass_room_give_back(shard_of(c));
     }
-    extract_room_release(shard_of(c), p);
+    pass_room_end_turn(shard_of(c));
     compaction_pass_free(c->pass);
     c->pass = NULL;
     c->partition = NULL;
@@ -450,9 +444,6 @@ static void go_on(struct compactor *c)
         end(c);
         return;
     }
-    if (c->segment_bytes == 0) { /* if segments are allowed from now on, a head must still follow a batch that stays */
-        compaction_pass_draft(c->pass)->unsaved_bytes = 0;
-    }
     c->segment_bytes = partition_segment_bytes(c->partition, compaction_pass_draft(c->pass)->front.bytes);
     if (c->awaits_head) {
         if (group_extract_writes(c->partition->replica.group) == 0) {
@@ -470,15 +461,16 @@ static void go_on(struct compactor *c)
     }
 }
 
-/* What a pass may write before it frees anything; 0: a whole copy. The log is freed only up to a snapshot, and
+/* What a pass may write before it frees anything. The log is freed only up to a snapshot, and
  * the files of one segment may still be there during the next. */
 static int64_t step_bytes(const struct partition *p)
 {
     int64_t bytes = 2 * partition_segment_bytes(p, batch_index_bytes(&p->index));
 
-    return bytes == 0 || bytes >= batch_index_bytes(&p->index)
-               ? bytes
-               : bytes + (int64_t)group_cut_step_bytes(p->replica.group);
+    if (bytes >= batch_index_bytes(&p->index)) {
+        return bytes;
+    }
+    return bytes + (int64_t)group_cut_step_bytes(p->replica.group);
 }
 
 static int64_t at_most(int64_t bytes, int64_t step)
@@ -518,10 +510,9 @@ static int64_t doubtful_bytes(const struct partition *p)
 
 static void keep_room(struct compactor *c)
 {
-    int64_t extract_bytes = (int64_t)extract_room_kept_bytes(shard_of(c));
     int64_t bytes = MAX(copy_bytes(c->largest), copy_bytes(c->partition));
 
-    bytes = MAX(bytes, extract_bytes) - (c->pass != NULL ? c->written_bytes : 0);
+    bytes -= c->pass != NULL ? c->written_bytes : 0;
     wal_keep_room(shard_of(c)->wal, bytes > 0 ? (uint64_t)bytes : 0);
     wal_keep_room_in_doubt(shard_of(c)->wal, (uint64_t)doubtful_bytes(c->largest_in_doubt));
 }
@@ -539,7 +530,6 @@ void compactor_measure(struct partition *p)
     if (doubtful_bytes(p) > doubtful_bytes(c->largest_in_doubt)) {
         c->largest_in_doubt = p;
     }
-    extract_room_measure(p);
     if (p->plain_end > 0) { /* its step grows with the log, and the round has counted on that room */
         keep_room(c);
     }
@@ -569,8 +559,7 @@ bool compactor_admits(struct partition *p, uint32_t size)
 {
     struct compactor *c = &shard_partitions(p->replica.shard)->compactor;
 
-    if ((c->partition != p && list_empty(&p->compaction_link)) ||
-        (p->settings.compaction.segment_bytes == 0 && !extract_room_is_due(p))) {
+    if ((c->partition != p && list_empty(&p->compaction_link)) || p->settings.compaction.segment_bytes == 0) {
         return true;
     }
     if (p->overdue_bytes < COMPACTOR_FREE_BYTES && p->overdue_bytes <= p->settings.compaction.segment_bytes) {
@@ -612,7 +601,6 @@ void compactor_forget(struct partition *p)
     list_remove(&p->held_link);
     c->largest = c->largest == p ? NULL : c->largest;
     c->largest_in_doubt = c->largest_in_doubt == p ? NULL : c->largest_in_doubt;
-    extract_room_forget(p);
     if (c->partition == p) {
         c->partition = NULL;
     }

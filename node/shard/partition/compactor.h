@@ -3,7 +3,6 @@
 #ifndef CAIRN_SHARD_COMPACTOR_H
 #define CAIRN_SHARD_COMPACTOR_H
 
-#include "node/shard/partition/extract_room.h"
 #include "raft/group/snapshot/extract.h"
 
 #define COMPACTOR_STEP_BYTES (1u << 20)
@@ -30,9 +29,9 @@ struct compactor {
     int64_t credit_bytes;
     struct partition *largest;   /* of those that are compacted; NULL: none */
     struct partition *largest_in_doubt; /* of those whose settings are not known yet */
-    struct extract_room extract_room;
+    bool has_turn;                      /* see pass_room_take_turn() */
     int64_t written_bytes;       /* by @pass, since its last head */
-    int64_t segment_bytes;       /* after so many, it writes a head; 0: only at its end */
+    int64_t segment_bytes;       /* after so many, it writes a head */
     uint64_t head_ms;            /* when it or an earlier pass last did; 0: not yet */
     bool awaits_head;            /* that is not durable yet */
     struct partition *partition; /* of @pass; NULL: it was closed */

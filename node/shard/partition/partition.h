@@ -279,9 +279,7 @@ struct partition_settings {
     enum follow_goal follow_goal;
     uint64_t reversal; /* see struct topic_mirroring */
     struct producer_id_ranges own_ids; /* issued when the settings were made, or later */
-    bool keeps_aborted;                /* the cluster had MIRROR_ABORTED_VERSION at that time */
-    bool may_omit_aborted;             /* the cluster has MANY_ABORTS_VERSION */
-    int64_t producer_expiry_ms;        /* 0: the cluster version is below ID_EXPIRY_VERSION */
+    int64_t producer_expiry_ms;        /* producer.id.expiration.ms; 0: it is not known */
     bool is_restored;                  /* a restore has created the topic */
 };
 struct partition_configure {

@@ -18,9 +18,7 @@ struct partition_merge {
 
 int64_t partition_segment_bytes(const struct partition *p, int64_t bytes)
 {
-    int64_t least = (int64_t)group_extract_segment_bytes(p->replica.group);
-
-    return least == 0 ? 0 : MAX(least, bytes / SEGMENT_SHARE);
+    return MAX((int64_t)group_extract_segment_bytes(p->replica.group), bytes / SEGMENT_SHARE);
 }
 
 int partition_write_head(struct partition *p, uint64_t ticket, struct extract_draft *d, bool is_last)
@@ -41,9 +39,7 @@ int partition_write_head(struct partition *p, uint64_t ticket, struct extract_dr
         next.rest_first = d->rest_index;
         next.rest_end = group_extract_run_end(now, d->rest_index);
     }
-    if (p->settings.may_omit_aborted) {
-        d->aborted_max = (uint32_t)(partition_segment_bytes(p, 0) / SEGMENT_BYTES_PER_ABORT);
-    }
+    d->aborted_max = (uint32_t)(partition_segment_bytes(p, 0) / SEGMENT_BYTES_PER_ABORT);
     uint8_t *note = extract_draft_note(d, is_last, &marks, &next.note_size);
     next.note = note;
     next.mark = marks.compacted;
@@ -59,8 +55,8 @@ void partition_trim_extract(struct partition *p)
 {
     const struct group_extract *x = group_extract(p->replica.group);
 
-    if (x->index != 0 && partition_segment_bytes(p, 0) != 0 &&
-        shard_partitions(p->replica.shard)->compactor.partition != p && !MUTANT(SEGMENT_KEEPS_DELETED)) {
+    if (x->index != 0 && shard_partitions(p->replica.shard)->compactor.partition != p &&
+        !MUTANT(SEGMENT_KEEPS_DELETED)) {
         group_extract_trim(p->replica.group, batch_index_log_begin(&p->index) > 0 ? p->index.parts[0].index : x->end);
     }
 }

@@ -9,7 +9,7 @@ struct extract_draft;
 struct partition;
 struct replica;
 
-/* The size of the next segment of an extract that has @bytes. 0: extracts are whole. */
+/* The size of the next segment of an extract that has @bytes. */
 int64_t partition_segment_bytes(const struct partition *p, int64_t bytes);
 /* Write a head for what @d has. Unless it @is_last, it names the rest of the old extract too. Errors: those of
  * group_extract_end(). */

@@ -72,7 +72,6 @@ struct partition {
     int compaction_error;            /* of the last pass */
     int logged_error;                /* the last failure of a pass, until one succeeds */
     bool restores_all_topics;        /* from the last struct erase_progress */
-    bool keeps_room;                 /* for a copy of its extract: extract_room.h */
     int64_t plain_end;        /* a round of erasure needs a pass, and an extract up to this offset; 0: it needs none */
     uint8_t compaction_pause; /* checks until it gets another pass */
     bool compacted_last;      /* the last check has proposed a command of compaction */

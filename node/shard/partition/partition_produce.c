@@ -476,17 +476,9 @@ static int take_recoded(const struct partition *p, struct partition_produce *pro
 
 static void inspected(struct partition *p, struct partition_produce *produce)
 {
-    const struct record_batch_header *batch = &produce->inspection.batch;
     int rv = produce->inspection.error;
 
     assert(produce->stage == PRODUCE_INSPECTED);
-    if (rv == 0 && !produce->rules.early_timestamps &&
-        (produce->inspection.facts.timestamp_min < RECORD_TIMESTAMP_NONE ||
-         batch->base_timestamp < RECORD_TIMESTAMP_NONE)) {
-        (void)snprintf(produce->text, sizeof produce->text,
-                       "timestamps before 1970 need an upgraded cluster: run \"cairn cluster upgrade --finalize\"");
-        rv = ERR_INVALID_TIMESTAMP;
-    }
     if (rv == 0) {
         rv = take_recoded(p, produce);
     }

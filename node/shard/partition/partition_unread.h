@@ -25,7 +25,7 @@ struct unread_lost {
     int64_t end; /* of the last one */
 };
 
-/* Zeroed: the question was not asked, or the leader runs an older release. */
+/* Zeroed: the question was not asked. */
 struct unread_answer {
     bool known;
     /* From @readable_end to @stable_end there are only transaction markers, aborted records, and offsets whose records

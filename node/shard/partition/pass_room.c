@@ -1,5 +1,6 @@
 #include "node/shard/partition/pass_room.h"
 
+#include <stdatomic.h>
 #include <sys/param.h>
 
 #include "node/shard/partition/partition_internal.h"
@@ -68,7 +69,8 @@ int pass_room_request(struct partition *p, int64_t end)
     return may_fit && wal_cleaner_is_busy(wal) ? ERR_BUSY : ERR_NO_SPACE;
 }
 
-bool pass_room_is_shared(const struct partition *p, int64_t end)
+/* Whether such a pass on each shard would make the log nearly full. */
+static bool is_shared(const struct partition *p, int64_t end)
 {
     const struct shard *shard = p->replica.shard;
     struct wal_space space;
@@ -76,6 +78,27 @@ bool pass_room_is_shared(const struct partition *p, int64_t end)
     wal_space(shard->wal, &space);
     uint64_t bytes = shard->set->count * (uint64_t)compactor_copy_bytes(p, end);
     return space.used_bytes + bytes > space.limit_bytes / 100 * WAL_LEVEL_CLEAN;
+}
+
+bool pass_room_take_turn(struct partition *p)
+{
+    struct compactor *c = &shard_partitions(p->replica.shard)->compactor;
+
+    if (p->plain_end == 0 || p->salvages || !is_shared(p, p->plain_end)) {
+        return true;
+    }
+    c->has_turn = !atomic_exchange(&p->replica.shard->directory->is_rewriting, true);
+    return c->has_turn;
+}
+
+void pass_room_end_turn(struct shard *shard)
+{
+    struct compactor *c = &shard_partitions(shard)->compactor;
+
+    if (c->has_turn) {
+        c->has_turn = false;
+        atomic_store(&shard->directory->is_rewriting, false);
+    }
 }
 
 uint64_t pass_room_left_bytes(const struct partition *p)

@@ -7,6 +7,8 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "proto/base/err.h"
+
 struct partition;
 struct shard;
 
@@ -15,8 +17,10 @@ uint64_t pass_room_bytes(const struct partition *p);
 /* Whether a pass up to the offset @end may begin now. If only dead bytes are in its way, the cleaner is asked to free
  * them. Errors: ERR_BUSY the cleaner is at work; ERR_NO_SPACE. */
 int pass_room_request(struct partition *p, int64_t end);
-/* Whether such a pass on each shard would make the log nearly full, so that the shards must take turns. */
-bool pass_room_is_shared(const struct partition *p, int64_t end);
+/* Before any pass. If such a pass on each shard would make the log nearly full, the shards take turns. False: @p must
+ * wait for its turn. */
+bool pass_room_take_turn(struct partition *p) MUST_USE;
+void pass_room_end_turn(struct shard *shard);
 /* What a running pass may still write. UINT64_MAX: the log refuses records anyway. */
 uint64_t pass_room_left_bytes(const struct partition *p);
 bool pass_room_is_overdrawn(const struct partition *p); /* by more than the error of an estimate */

@@ -122,16 +122,12 @@ void queue_verify_letters(struct queue_desk *d)
     }
 }
 
-void queue_count_drop(struct queue_desk *d, bool rejected, struct queue_change *change)
+void queue_count_drop(bool rejected, struct queue_change *change)
 {
-    if (rejected && shard_queues(d->office->shard)->book->cluster_version >= WATCHED_GROUPS_VERSION) {
+    if (rejected) {
         change->command.rejected++;
     }
-    if (queue_stores_account(d->office->shard)) {
-        change->command.dropped += !MUTANT(DROP_NOT_COUNTED);
-    } else {
-        d->unstored_drops++;
-    }
+    change->command.dropped += !MUTANT(DROP_NOT_COUNTED);
 }
 
 /* The failures of a topic that finds no room still count for the group as a whole. */
@@ -184,10 +180,6 @@ int queue_acknowledge(struct queue_desk *d, struct queue_op *op)
     const struct queue *q = d->queue;
     struct queue_change change;
 
-    d->unstored_drops = 0;
-    if (!queue_stores_account(d->office->shard)) {
-        return 0;
-    }
     queue_change_init(&change, q->group, q->kind);
     change.command.acknowledged_lost =
         MIN((uint64_t)op->ask->offset, q->lost + queue_lost_unadmitted(d->office->partition, q));
@@ -216,7 +208,7 @@ void queue_describe_account(const struct partition *p, const struct queue *q, Ca
     int64_t wall_ms = queue_wall_ms(p->replica.shard, env_now_ms(p->replica.shard->env));
 
     s->lost = q->lost + queue_lost_unadmitted(p, q);
-    s->dropped = q->dropped + (q->desk != NULL ? q->desk->unstored_drops : 0);
+    s->dropped = q->dropped;
     s->acknowledged_lost = q->acknowledged_lost;
     s->acknowledged_dropped = q->acknowledged_dropped;
     s->rejected = q->rejected;

@@ -39,7 +39,7 @@ static void fail(struct queue_desk *d, uint32_t i, struct failure f, struct queu
         queue_change_add(change, &item, QUEUE_LEAVING);
     } else {
         queue_change_mark(change, item.offset, QUEUE_DONE);
-        queue_count_drop(d, f.final || MUTANT(FAILURE_COUNTS_AS_REJECTED), change);
+        queue_count_drop(f.final || MUTANT(FAILURE_COUNTS_AS_REJECTED), change);
     }
 }
 
@@ -119,7 +119,7 @@ static struct failure crash_of(const struct queue_desk *d, const struct queue_it
 
 int queue_let_go(struct queue_desk *d, struct queue_op *op)
 {
-    bool is_orderly = queue_stores_locks(d, op); /* the member's own request, not the end of its connection */
+    bool is_orderly = op->stored_locks; /* the member's own request, not the end of its connection */
     struct queue_change change;
 
     queue_change_init(&change, d->queue->group, QUEUE_SHARE);

@@ -12,7 +12,6 @@
 #include <xxhash.h>
 
 #include "node/fsm/partition/erasure.h"
-#include "node/shard/queue/queue_match_compat.h"
 #include "node/shard/queue/queue_office.h"
 #include "proto/base/arena.h"
 #include "proto/base/mutant.h"
@@ -34,12 +33,10 @@ struct origin {
     uint32_t topic_hash;
 };
 
-/* The rows of a request, in whichever form they have come. */
+/* The rows of a request. */
 struct matching {
     const struct topic_origins *topics;
-    bool by_name; /* see queue_match_compat.h */
     Cairn__Native__MatchRequest rows; /* none: the hub has not looked at the origins */
-    uint32_t room[MATCH_ROWS_MAX];
 };
 
 struct search {
@@ -139,38 +136,20 @@ static bool matches(const struct search *s, const struct record *record, const s
 /* False: the request is malformed. */
 static bool begin_matching(const struct queue_desk *d, const Cairn__Native__QueueAsk *ask, struct matching *out)
 {
-    *out = (struct matching){.topics = office_origins(d->office), .by_name = ask->match == NULL};
+    *out = (struct matching){.topics = office_origins(d->office)};
     if (ask->match != NULL) {
         out->rows = *ask->match;
-    } else if (ask->count != NULL) {
-        out->rows = match_request_from_old(ask->count, out->room);
     }
     size_t n = out->rows.n_states;
     return n <= MATCH_ROWS_MAX && out->rows.n_record_hashes == n && out->rows.n_topic_hashes == n;
 }
 
-static int respond(struct queue_op *op, Cairn__Native__QueueAnswer m)
-{
-    Cairn__Native__LetterStates old;
-
-    if (m.match != NULL && op->ask->match == NULL) {
-        old = match_response_to_old(m.match);
-        m.letter_states = &old;
-        m.match = NULL;
-    }
-    return queue_op_answer(op, &m);
-}
-
 static struct origin origin_of(const struct matching *known, const struct letter *l, const struct record *record)
 {
-    uint64_t hash = letter_record_hash(l, record, known->by_name ? l->original.topic : "");
+    uint64_t hash = letter_record_hash(l, record, "");
     struct origin origin = {.hash = (hash & ~NAME_BITS) | (NAME_BITS + 1)};
     struct letter_topic topic = letter_topic(known->topics, l, l->last_ms);
 
-    if (known->by_name) {
-        origin.topic_hash = topic_origins_is_unique(known->topics, l->original.topic) ? MATCH_BY_NAME : 0;
-        return origin;
-    }
     origin.hash |= letter_partition_id(l->original.topic, 0) & NAME_BITS;
     if (topic.is_certain) {
         size_t size = MUTANT(REPLAY_MERGES_TOPICS) ? 0 : sizeof topic.origin_id;
@@ -336,7 +315,7 @@ static int answer(struct search *s, struct queue_op *op, int64_t at, int64_t end
     origins.n_record_hashes = origins.n_topic_hashes = response.n_letters;
     m.letters = &response;
     m.match = s->request->action != LETTERS_LIST ? &origins : NULL;
-    return s->failed ? ERR_NOMEM : respond(op, m);
+    return s->failed ? ERR_NOMEM : queue_op_answer(op, &m);
 }
 
 /* ---- each origin once -------------------------------------------------------------------------------------------- */
@@ -353,13 +332,11 @@ static bool read_origins(struct queue_desk *d, const struct matching *known, int
     struct queue_reader reader = {.office = d->office};
     struct queue_change change;
     struct letter letter;
-    /* What a name has meant at a given time stays the same, but a name can stop being unique. */
-    uint64_t stamp = known->by_name ? shard_queues(d->office->shard)->book->last_replacement + 1 : UINT64_MAX;
 
-    for (uint32_t i = 0; d->hashes_stamp != stamp && i < q->n; i++) {
+    for (uint32_t i = 0; !d->has_hashes && i < q->n; i++) {
         q->items[i].record_hash = 0;
     }
-    d->hashes_stamp = stamp;
+    d->has_hashes = true;
     queue_for_each (i, q, QUEUE_READY) {
         if (q->items[i].record_hash != 0) {
             continue;
@@ -552,7 +529,7 @@ int queue_match(struct queue_desk *d, struct queue_op *op)
     Cairn__Native__MatchResponse found = CAIRN__NATIVE__MATCH_RESPONSE__INIT;
     Cairn__Native__QueueAnswer m = CAIRN__NATIVE__QUEUE_ANSWER__INIT;
     const struct queue *q = d->queue;
-    int64_t counts[MATCH_ROWS_MAX + 1] = {0};
+    int64_t counts[MATCH_ROWS_MAX] = {0};
     int64_t end = MIN(op->ask->offset, queue_readable_end(d));
     struct queue_change change;
     struct matching known;
@@ -583,7 +560,7 @@ int queue_match(struct queue_desk *d, struct queue_op *op)
     found.counts = counts;
     found.n_counts = known.rows.n_states;
     m.match = &found;
-    int rv = respond(op, m);
+    int rv = queue_op_answer(op, &m);
     if (rv != 0 || op->ask->letters == NULL) {
         queue_change_close(&change);
         return rv;

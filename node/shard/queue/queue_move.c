@@ -39,9 +39,6 @@ void queue_read_letter(const struct queue_desk *d, uint32_t i, const struct reco
         snprintf(letter->original.topic, sizeof letter->original.topic, "%s", own->topic);
         topic = (struct letter_topic){.origin_id = own->origin_id, .is_certain = true};
     }
-    if (shard_queues(d->office->shard)->book->cluster_version < ORIGIN_ID_VERSION) {
-        return;
-    }
     if (topic.is_certain) {
         letter->origin_id = topic.origin_id;
     } else if (!uuid_is_nil(&topic.origin_id)) {

@@ -5,7 +5,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "node/fsm/cluster_features.h"
 #include "proto/base/mutant.h"
 
 static void partition_queues_resign(struct partition *p); /* forget all that only a leader knows */
@@ -271,17 +270,17 @@ static int reshape(struct queue_office *o, struct queue_op *op, enum queue_kind 
     open.partition = op->partition;
     open.imported = op->verb == QUEUE_IMPORT;
     open.external = kind == QUEUE_DEAD && queue_is_external(queue_book_find(shard_queues(o->shard)->book, op->group), op->topic);
-    if (old != NULL && shard_queues(o->shard)->book->cluster_version >= QUEUE_BEGAN_VERSION) {
+    if (old != NULL) {
         open.began_ms = queue_began_ms(old);
     }
-    if (op->verb == QUEUE_AWAITED && shard_queues(o->shard)->book->cluster_version >= QUEUE_BEGAN_VERSION) {
+    if (op->verb == QUEUE_AWAITED) {
         open.began_ms = 1; /* before every record of the topic */
     }
-    if (old != NULL && op->verb == QUEUE_RESET && queue_stores_account(o->shard)) {
+    if (old != NULL && op->verb == QUEUE_RESET) {
         open.keeps_counts = true;
         c.command.lost = old->desk->busy[JOB_ADMIT] ? 0 : queue_lost_unadmitted(o->partition, old);
     }
-    if (op->verb == QUEUE_IMPORT && op->ask->counts != NULL && queue_stores_account(o->shard)) {
+    if (op->verb == QUEUE_IMPORT && op->ask->counts != NULL) {
         c.command.lost = op->ask->counts->lost;
         c.command.acknowledged_lost = op->ask->counts->acknowledged_lost;
         c.command.dropped = op->ask->counts->dropped;
@@ -349,7 +348,7 @@ static bool needs_import(const struct queue_office *o, const struct queue *q, co
     if (q != NULL && f->mode == FOLLOW_COPYING && q->epoch <= f->queue_serial) {
         return true; /* it is from before the topic was reversed, and the group has gone on at the source */
     }
-    const Cairn__Native__QueueStatus *c = f->mode == FOLLOW_COPYING && queue_stores_account(o->shard) ? ask->counts : NULL;
+    const Cairn__Native__QueueStatus *c = f->mode == FOLLOW_COPYING ? ask->counts : NULL;
     bool counts_differ = q != NULL && c != NULL &&
                          (c->lost != q->lost || c->acknowledged_lost != q->acknowledged_lost ||
                           c->dropped != q->dropped || c->acknowledged_dropped != q->acknowledged_dropped);
@@ -396,7 +395,7 @@ static int serve(struct queue_office *o, struct queue_op *op)
     case QUEUE_TAKE:
         return q == NULL ? queue_start_share(o, op) : queue_take(q->desk, op);
     case QUEUE_BEGAN:
-        return queue_tell_began(o, q, op);
+        return queue_tell_began(q, op);
     case QUEUE_IMPORT:
         return needs_import(o, q, op->ask) ? reshape(o, op, kind_of(op), op->ask->offset) : 0;
     case QUEUE_LETTER_STATES:
@@ -404,7 +403,7 @@ static int serve(struct queue_office *o, struct queue_op *op)
     case QUEUE_ACKNOWLEDGE:
         return q == NULL ? 0 : queue_acknowledge(q->desk, op);
     case QUEUE_RETIRE:
-        return queue_stores_account(o->shard) ? reshape(o, op, QUEUE_RETIRED, op->ask->offset) : ERR_LEADER_NOT_READY;
+        return reshape(o, op, QUEUE_RETIRED, op->ask->offset);
     case QUEUE_AWAITED:
         return q == NULL ? office_open_share(o, op, 0) : 0;
     case QUEUE_OPEN:

@@ -5,7 +5,6 @@
 #ifndef CAIRN_SHARD_QUEUE_OFFICE_H
 #define CAIRN_SHARD_QUEUE_OFFICE_H
 
-#include "node/fsm/cluster_features.h"
 #include "node/fsm/metadata/topic_origins.h"
 #include "node/shard/queue/queue_op.h"
 #include "node/shard/partition/partition_internal.h"
@@ -69,7 +68,6 @@ struct queue_desk {
     int64_t sighted_end; /* the reports before this offset had arrived ... */
     int64_t sighted_ms;  /* ... at this wall time */
     uint64_t age_locks_ms; /* when inherited locks are next counted as a second older; 0: there are none */
-    uint64_t unstored_drops; /* before GROUP_ACCOUNT_VERSION, only the leader counts them */
     struct queue_origin {
         char topic[QUEUE_NAME_SIZE];
         int64_t failures; /* see TopicFailures in queue.proto */
@@ -80,7 +78,7 @@ struct queue_desk {
     /* Dead letters are read again after compaction or erasure: see queue_verify_letters(). */
     uint64_t verified_extract;
     int64_t verified_offset;
-    uint64_t hashes_stamp; /* the letters' hashes are computed again when it changes */
+    bool has_hashes; /* the letters' record_hash, which shares its place with a time, is this leader's or 0 */
     /* the move under way */
     enum { MOVE_PACKING, MOVE_SENT, MOVE_ARRIVED, MOVE_HOMELESS } step;
     struct queue_parcel *parcel; /* while it is packed */
@@ -138,19 +136,9 @@ static inline bool queue_is_dormant(const struct shard *shard, const struct queu
     return !queue_is_external(rules, q->topic) && strcmp(rules->dead.name, q->topic) != 0;
 }
 
-static inline bool queue_stores_account(const struct shard *shard)
-{
-    return shard_queues(shard)->book->cluster_version >= GROUP_ACCOUNT_VERSION;
-}
-
 static inline const struct topic_origins *office_origins(const struct queue_office *o)
 {
     return shard_queues(o->shard)->book->origins;
-}
-
-static inline bool queue_stores_locks(const struct queue_desk *d, const struct queue_op *op)
-{
-    return op->stored_locks && shard_queues(d->office->shard)->book->cluster_version >= STORED_LOCKS_VERSION;
 }
 
 /* ---- queue_office.c */
@@ -173,7 +161,7 @@ int desk_write(struct queue_desk *d, struct queue_change *change, enum queue_job
 const struct queue_home *queue_unopened_home(const struct partition *p, const struct queue_home *previous);
 bool queue_home_is_used(struct queue_office *o, const struct queue_home *home); /* so its queue is to be opened */
 void queue_verify_letters(struct queue_desk *d);
-void queue_count_drop(struct queue_desk *d, bool rejected, struct queue_change *change);
+void queue_count_drop(bool rejected, struct queue_change *change);
 void queue_count_failures(struct queue_desk *d, const char *topic, int64_t records);
 void queue_find_origins(struct queue_desk *d);
 uint64_t queue_lost_unadmitted(const struct partition *p, const struct queue *q);
@@ -216,7 +204,7 @@ bool queue_can_admit(const struct queue_desk *d);
 int64_t queue_readable_end(const struct queue_desk *d); /* the last stable offset, or the high watermark */
 void queue_time(struct queue_desk *d, uint32_t i, enum queue_state state, uint64_t ms); /* lock or delay an item */
 int queue_start_share(struct queue_office *o, struct queue_op *op) MUST_USE; /* a QUEUE_TAKE finds no queue */
-int queue_tell_began(const struct queue_office *o, const struct queue *q, struct queue_op *op) MUST_USE; /* @q may be NULL */
+int queue_tell_began(const struct queue *q, struct queue_op *op) MUST_USE;   /* @q may be NULL */
 int queue_take(struct queue_desk *d, struct queue_op *op) MUST_USE;
 int queue_ack(struct queue_desk *d, struct queue_op *op) MUST_USE;
 int queue_let_go(struct queue_desk *d, struct queue_op *op) MUST_USE;

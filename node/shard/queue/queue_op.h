@@ -11,6 +11,7 @@
 #define QUEUE_PIECE_BYTES (256u << 10) /* a move has about this size; a larger record travels in such pieces */
 #define QUEUE_BLAMED_BYTES 64          /* of a key that holds records back, so many are shown */
 #define QUEUE_OPEN_LETTERS_MAX 20000   /* in a LetterStates; its end is then the next open one */
+#define MATCH_ROWS_MAX 1000u           /* in a MatchRequest */
 #define QUEUE_RESUME_MS 10000          /* so long the hub tries to answer a struct queue_resume */
 #define QUEUE_LOOKUP_MS 30000          /* so long the hub tries to answer a struct queue_lookup */
 #define QUEUE_CANNOT_TELL                                                                                              \
@@ -215,7 +216,6 @@ struct queue_resume {
     /* the answer */
     int64_t reset_ms; /* these two: see consumer_groups_history() */
     struct commit_history history;
-    int64_t undated_offset; /* a coordinator before 0.7.0 only tells what is committed now */
 };
 
 /* Give a shard the rules. Its queues do nothing before that. */

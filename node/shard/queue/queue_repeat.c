@@ -56,8 +56,7 @@ static bool was_committed(const struct queue_resume *known, int64_t offset, int6
 {
     int64_t end_ms = MUTANT(REPLAY_LATER_COMMIT_COUNTS) ? INT64_MAX : again_ms - ROUNDING_MS;
 
-    return known->undated_offset > offset ||
-           commit_history_passed(&known->history, offset, before_ms - ROUNDING_MS, end_ms);
+    return commit_history_passed(&known->history, offset, before_ms - ROUNDING_MS, end_ms);
 }
 
 void queue_sight_reports(struct queue_desk *d)

@@ -62,17 +62,10 @@ int queue_start_share(struct queue_office *o, struct queue_op *op)
     return office_open_share(o, op, start);
 }
 
-int queue_tell_began(const struct queue_office *o, const struct queue *q, struct queue_op *op)
+int queue_tell_began(const struct queue *q, struct queue_op *op)
 {
     Cairn__Native__QueueAnswer answer = CAIRN__NATIVE__QUEUE_ANSWER__INIT;
 
     answer.began_ms = q != NULL ? queue_began_ms(q) : 0;
-    if (op->ask->count != NULL) { /* a node of 0.6.0 asks since when the name has meant this topic; 0: not known */
-        const struct name_period *p = topic_origins_named(office_origins(o), op->topic);
-        answer.began_ms = 0;
-        if (p != NULL) {
-            answer.began_ms = p->certain_ms == 0 ? 1 : p->since_ms;
-        }
-    }
     return queue_op_answer(op, &answer);
 }

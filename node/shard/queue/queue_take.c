@@ -139,7 +139,7 @@ static int choose(struct taking *t, struct queue_change *skipped)
         uint32_t company = queue_company(t->desk->rules, item->attempts, op->allowance->records_max);
         bool extra = completes_batch(t, item->offset);
         uint32_t isolation = 0;
-        if (queue_stores_locks(t->desk, op)) { /* this member isolates records itself, across all nodes */
+        if (op->stored_locks) { /* this member isolates records itself, across all nodes */
             isolation = queue_isolation(t->desk, item);
             company = UINT32_MAX;
         }
@@ -202,7 +202,7 @@ static int take(struct queue_desk *d, struct queue_op *op, uint32_t most)
     op->taken = malloc(most * sizeof *op->taken);
     rv = op->taken == NULL ? ERR_NOMEM : choose(&(struct taking){.desk = d, .op = op, .most = most}, &skipped);
     desk_write(d, &skipped, JOB_ANY, NULL);
-    if (rv == 0 && op->n_taken > 0 && queue_stores_locks(d, op)) {
+    if (rv == 0 && op->n_taken > 0 && op->stored_locks) {
         rv = store_lock(d, op);
     }
     if (rv > 0 || op->n_taken == 0) {
@@ -213,7 +213,7 @@ static int take(struct queue_desk *d, struct queue_op *op, uint32_t most)
         uint32_t i = queue_seek(q, op->taken[k].offset);
         assert(i < q->n && q->states[i] == QUEUE_READY); /* no other member has it */
         q->items[i].holder = op->holder;
-        q->items[i].begun = !queue_stores_locks(d, op); /* see mark_delivered() */
+        q->items[i].begun = !op->stored_locks; /* see mark_delivered() */
         queue_time(d, i, QUEUE_LOCKED, d->rules->lock_ms);
     }
     d->office->shard->stats.fetched_bytes += op->size;

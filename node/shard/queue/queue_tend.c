@@ -25,11 +25,6 @@ void queue_time(struct queue_desk *d, uint32_t i, enum queue_state state, uint64
     d->sweep_ms = until_ms < d->sweep_ms ? until_ms : d->sweep_ms;
 }
 
-static bool stores_lock_ages(const struct queue_desk *d)
-{
-    return shard_queues(d->office->shard)->book->cluster_version >= DEADLINES_VERSION;
-}
-
 static uint32_t left_of(uint32_t ms, const struct queue_item *item)
 {
     return ms - MIN(ms, item->inherited_s * 1000u);
@@ -53,9 +48,7 @@ void queue_extend_lock(struct queue_desk *d, uint32_t i, struct queue_change *ch
         }
     } else if (item->holder == 0) {
         queue_time(d, i, QUEUE_LOCKED, left_of(d->rules->lock_ms, item));
-        if (stores_lock_ages(d)) {
-            store_inherited(item, MAX(item->inherited_s, 1), change);
-        }
+        store_inherited(item, MAX(item->inherited_s, 1), change);
     }
 }
 
@@ -70,7 +63,7 @@ static void age_inherited_locks(struct queue_desk *d)
     queue_for_each (i, q, QUEUE_LOCKED) {
         const struct queue_item *item = &q->items[i];
         bool counts = item->holder == 0 || (!d->rules->renews && item->inherited_s > 0);
-        if (item->lock != 0 && counts && stores_lock_ages(d) && !MUTANT(DEADLINE_RESTARTS_LOCK)) {
+        if (item->lock != 0 && counts && !MUTANT(DEADLINE_RESTARTS_LOCK)) {
             store_inherited(item, item->inherited_s + 1, &change);
         }
     }

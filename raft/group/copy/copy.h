@@ -9,7 +9,7 @@ struct group_throttle {
     _Atomic uint64_t bytes_per_s;
     _Atomic uint64_t tail_bytes; /* the last so many bytes of a copy never wait */
     _Atomic uint64_t paid_ns;    /* at this time the rate covers everything that was sent */
-    _Atomic bool spares_repairs; /* repairs have no rate (rebuild.c). Only if all nodes know the messages of relay.c */
+    _Atomic bool spares_repairs; /* repairs have no rate (rebuild.c) */
 };
 void group_throttle_set(struct group_throttle *t, uint64_t bytes_per_s, uint64_t tail_bytes); /* any thread */
 

@@ -82,11 +82,6 @@ static void tell(const struct group *g, enum log_level level, const char *event,
               g->replica, index);
 }
 
-static enum group_repairs allowed(const struct group *g)
-{
-    return g->host->params.repairs == NULL ? GROUP_REPAIRS_NO : atomic_load(g->host->params.repairs);
-}
-
 /* ---- messages --------------------------------------------------------------------------------------------------- */
 
 #define MESSAGE_SIZE_MAX 44
@@ -284,11 +279,10 @@ void repair_receive(struct group *g, uint32_t node, const uint8_t *header, size_
 static void ask(struct group *g, struct rotten *r)
 {
     const struct core_config *config = core_config(g->core);
-    enum group_repairs needed = in_extract(r->index) ? GROUP_REPAIRS_EXTRACTS : GROUP_REPAIRS_YES;
 
     r->rounds++;
     r->answered = r->lacking = 0;
-    for (uint32_t i = 0; i < config->n && allowed(g) >= needed; i++) {
+    for (uint32_t i = 0; i < config->n; i++) {
         const struct core_member *m = &config->members[i];
         if (m->id != g->replica) {
             send(g, group_address_node(m->address), m->id, ASK, name_of(g, r->index), NULL);
@@ -303,9 +297,6 @@ static bool is_hopeless(const struct group *g, const struct rotten *r)
     uint32_t silent = 0;
     uint32_t lacking = 0;
 
-    if (allowed(g) == GROUP_REPAIRS_UNKNOWN) {
-        return g->wakeful && g->applied < core_commit(g->core); /* the metadata, which would tell it */
-    }
     for (uint32_t i = 0; i < config->n; i++) {
         const struct core_member *m = &config->members[i];
         bool lacks = set128_has(r->lacking, i);
@@ -349,7 +340,7 @@ static bool spoils_snapshot(const struct group *g, const struct rotten *r)
 static bool must_give_up(const struct group *g, const struct rotten *r)
 {
     if (in_extract(r->index)) {
-        return allowed(g) == GROUP_REPAIRS_YES && is_replaceable(g); /* the others may not know the question */
+        return false;
     }
     if (spoils_snapshot(g, r)) {
         return is_replaceable(g);
@@ -380,7 +371,7 @@ bool repair_needs_snapshot(const struct group *g)
 
 static void next_round(struct group *g, struct rotten *r)
 {
-    if (allowed(g) == GROUP_REPAIRS_NO || (r->rounds >= REPAIR_ROUNDS && must_give_up(g, r))) {
+    if (r->rounds >= REPAIR_ROUNDS && must_give_up(g, r)) {
         group_damaged(g, "an entry is corrupt, and no other replica gives a copy");
         return;
     }

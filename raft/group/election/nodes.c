@@ -50,7 +50,7 @@ const struct core_member *nodes_living_leader(const struct group *g)
 {
     const struct core_member *leader;
 
-    if (!g->host->by_nodes || core_role(g->core) != CORE_FOLLOWER || core_leader(g->core) == 0 ||
+    if (core_role(g->core) != CORE_FOLLOWER || core_leader(g->core) == 0 ||
         (g->asks >= ASKS_MAX && !MUTANT(STOPPED_LEADING_UNTOLD) && !MUTANT(NODE_LIVES_SO_LEADER_LIVES))) {
         return NULL;
     }
@@ -77,7 +77,7 @@ static bool majority_answered(const struct group *g, uint64_t within_ms)
  * failure-detection times, so this and nodes_may_be_late() go by the shortest that is allowed. */
 bool nodes_confirm(const struct group *g)
 {
-    return !g->host->by_nodes || MUTANT(CONFIRMED_WHILE_CUT_OFF) || majority_answered(g, CONFIRMED_MS);
+    return MUTANT(CONFIRMED_WHILE_CUT_OFF) || majority_answered(g, CONFIRMED_MS);
 }
 
 /* A node that answers again after a gap may have voted for another leader meanwhile, and its answer does not tell. So
@@ -110,7 +110,7 @@ bool nodes_may_be_late(const struct group_host *host, uint32_t node)
 {
     const struct transport_life *life = nodes_life(host, node);
 
-    return host->by_nodes && (life == NULL || host->now_ms >= life->answered_ms + TRANSPORT_SILENT_MS);
+    return life == NULL || host->now_ms >= life->answered_ms + TRANSPORT_SILENT_MS;
 }
 
 struct change {
@@ -173,16 +173,14 @@ static void follow_change(struct group *g, const struct change *change)
     }
 }
 
-void group_host_nodes(struct group_host *host, const struct transport_life *nodes, size_t n, bool by_nodes)
+void group_host_nodes(struct group_host *host, const struct transport_life *nodes, size_t n)
 {
     struct change changes[TRANSPORT_PEERS_MAX];
     size_t n_changes = 0;
 
     host->now_stale = true;
     host_now(host);
-    if (by_nodes) {
-        unconfirm_after_silence(host, nodes, n);
-    }
+    unconfirm_after_silence(host, nodes, n);
     for (size_t i = 0; i < n; i++) {
         const struct transport_life *before = nodes_life(host, nodes[i].node);
         if (before != NULL && before->degraded && !nodes[i].degraded) {
@@ -197,8 +195,7 @@ void group_host_nodes(struct group_host *host, const struct transport_life *node
     }
     memcpy(host->nodes, nodes, n * sizeof(*nodes));
     host->nodes_n = n;
-    host->by_nodes = by_nodes;
-    if (n_changes == 0 || !by_nodes) {
+    if (n_changes == 0) {
         return;
     }
     list_for_each (pos, &host->groups) {

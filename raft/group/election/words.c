@@ -143,7 +143,7 @@ void words_stopped_leading(struct group *g)
 {
     const struct core_config *config = core_config(g->core);
 
-    for (uint32_t i = 0; i < config->n && g->host->by_nodes; i++) {
+    for (uint32_t i = 0; i < config->n; i++) {
         if (config->members[i].id != g->replica && !MUTANT(STOPPED_LEADING_UNTOLD)) {
             word_say(g, WORD_NOT_LEADING, &config->members[i]);
         }

@@ -16,8 +16,8 @@
 #include "proto/base/mutant.h"
 #include "raft/wal/wal.h"
 
-#define HEAD_WHOLE 1    /* the version that every program reads */
-#define HEAD_SEGMENTS 2 /* since cluster version 12 */
+#define HEAD_WHOLE 1 /* the short form, for an extract that is not trimmed or half rewritten */
+#define HEAD_SEGMENTS 2
 #define HEAD_SEGMENTS_SIZE 72 /* before the note */
 #define LABEL_WHOLE_SIZE offsetof(struct extract_source, skipped)
 #define NO_HEAD (ENTRY_EXTRACT_INDEX - 1)
@@ -59,10 +59,6 @@ uint64_t group_extract_segment_bytes(const struct group *g)
 {
     const struct group_host_params *params = &g->host->params;
 
-    if (params->segments_allowed == NULL || !atomic_load_explicit(params->segments_allowed, memory_order_relaxed) ||
-        params->snapshots.segment_bytes == UINT32_MAX) {
-        return 0;
-    }
     return params->snapshots.segment_bytes != 0 ? params->snapshots.segment_bytes
                                                 : (uint64_t)GROUP_SEGMENT_SNAPSHOTS * group_snapshot_bytes(g);
 }
@@ -73,7 +69,7 @@ void group_extract_trim(struct group *g, uint64_t index)
     struct group_extracts *x = &g->extracts;
     bool is_copying = install_merges(g) && (g->install != NULL || install_mends(g));
 
-    assert(index <= x->now.end && group_extract_segment_bytes(g) != 0);
+    assert(index <= x->now.end);
     if (index > x->now.first && x->now.rest_end == 0 && !x->ending && !is_copying && g->state == GROUP_OPEN) {
         x->merge = (struct extract_merge){0};
         x->now.first = index;
@@ -399,11 +395,6 @@ bool group_extract_has_room(const struct group *g)
            (wal_cleaner_fits_on_disk(g->host->wal) || MUTANT(EXTRACT_FILLS_DISK));
 }
 
-void group_extract_exceed_limit(struct group *g, uint64_t ticket)
-{
-    g->extracts.unlimited_ticket = ticket;
-}
-
 /* The last step that a share admits can be larger than the rest of a small reserve. */
 static bool fits_on_disk(const struct group *g, struct entry *const *entries, uint32_t n)
 {
@@ -421,8 +412,7 @@ int group_extract_add(struct group *g, uint64_t ticket, struct entry *const *ent
         return ERR_BUSY;
     }
     /* A merge claims its room for a whole piece. Failing within one would give up the segment, and begin it again. */
-    bool has_room = install_merges(g) || group_extract_has_room(g) ||
-                    (ticket == g->extracts.unlimited_ticket && wal_disk_has_room(g->host->wal, 0));
+    bool has_room = install_merges(g) || group_extract_has_room(g);
 
     if (!has_room || !fits_on_disk(g, entries, n)) {
         return ERR_NO_SPACE;
@@ -440,9 +430,7 @@ int group_extract_end(struct group *g, uint64_t ticket, const struct group_extra
     }
     x.end = group_extract_next(g);
     assert(x.base <= x.first && x.first <= x.end && x.index >= g->extracts.now.index);
-    /* A whole head says that everything up to its mark may have expired, which is the safe side. */
-    bool is_whole = x.first == x.base && x.rest_end == 0 &&
-                    (x.expired == x.mark || (x.expired < x.mark && group_extract_segment_bytes(g) == 0));
+    bool is_whole = x.first == x.base && x.rest_end == 0 && x.expired == x.mark;
     size_t size = write_head(&x, is_whole ? HEAD_WHOLE : HEAD_SEGMENTS, head);
     return append_bytes(g, x.end, EXTRACT_HEAD, head, size, x.note, x.note_size);
 }

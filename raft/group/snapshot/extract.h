@@ -40,19 +40,16 @@ const struct group_extract *group_extract(const struct group *g);
 /* Whether a follower is busy fetching what an extract up to entry @index would take away. */
 bool group_extract_disturbs(const struct group *g, uint64_t index);
 
-/* After so many bytes, a writer should end the extract and begin the next one, which continues it. 0: the cluster's
- * version allows only whole extracts. */
+/* After so many bytes, a writer should end the extract and begin the next one, which continues it. */
 uint64_t group_extract_segment_bytes(const struct group *g);
 /* The log is cut only at snapshots. The most bytes that lie between two of them. */
 uint64_t group_cut_step_bytes(const struct group *g);
-/* Free the entries before @index, unless the extract is being rewritten. Only if segments are allowed. */
+/* Free the entries before @index, unless the extract is being rewritten. */
 void group_extract_trim(struct group *g, uint64_t index);
 
 /* Begin the next extract. The other calls need *ticket.
  * Errors: ERR_BUSY the replica is not open, or gets a snapshot; ERR_NOMEM. */
 int group_extract_begin(struct group *g, uint64_t *ticket) MUST_USE;
-/* This extract may take the shard log beyond its size limit, as far as the disk has room. */
-void group_extract_exceed_limit(struct group *g, uint64_t ticket);
 /* Add entries of the kind ENTRY_BATCH. They must be new: their group, index and term are set here. Takes its own
  * references. Errors: ERR_BUSY another extract has begun; ERR_NO_SPACE; ERR_NOMEM. */
 int group_extract_add(struct group *g, uint64_t ticket, struct entry *const *entries, uint32_t n) MUST_USE;

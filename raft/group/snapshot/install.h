@@ -4,7 +4,7 @@
 
 #include "raft/group/internal.h"
 
-enum { ASK = 1, GIVE, ASK_EXTRACT, GIVE_EXTRACT, OFFER_LEAP /* older programs ignore it */ };
+enum { ASK = 1, GIVE, ASK_EXTRACT, GIVE_EXTRACT, OFFER_LEAP };
 
 struct state_message {
     uint8_t type;

@@ -269,12 +269,11 @@ static enum piece_use merge_piece(struct group *g, const struct state_message *m
  */
 static bool must_merge(const struct group *g)
 {
-    uint64_t segment_bytes = group_extract_segment_bytes(g);
-    bool has_data = g->extracts.now.index != 0 || g->snapshots.log_bytes > segment_bytes;
+    bool has_data = g->extracts.now.index != 0 || g->snapshots.log_bytes > group_extract_segment_bytes(g);
     bool is_short = g->host->space == GROUP_SPACE_NEARLY_FULL || wal_accepts(g->host->wal) != 0 ||
                     g->host->params.snapshots.always_merges;
 
-    return install_merges(g) || (segment_bytes != 0 && has_data && is_short && !MUTANT(MERGE_NEVER_FREES));
+    return install_merges(g) || (has_data && is_short && !MUTANT(MERGE_NEVER_FREES));
 }
 
 enum piece_use install_take_extract(struct group *g, const struct state_message *m, struct entry *const *entries,

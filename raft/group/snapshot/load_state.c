@@ -105,7 +105,6 @@ static void log_read(struct group *g)
     struct wal_group_info info;
 
     wal_group_info(g->wal, &info);
-    g->host->has_snapshots |= g->snapshots.n > 0;
     g->restored = g->applied;
     g->snapshots.outlined = g->load->newest.index;
     if (info.first_index > 1 && (g->load->base == NULL || g->ops->restore == NULL)) {

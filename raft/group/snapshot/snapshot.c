@@ -171,10 +171,7 @@ static bool due(const struct group *g)
  * older one must not take its place. */
 static bool may_take(const struct group *g)
 {
-    const _Atomic bool *allowed = g->host->params.snapshots_allowed;
-
-    return g->ops->encode != NULL && snapshots_newest_index(g) < g->applied &&
-           (allowed == NULL || g->host->has_snapshots || atomic_load_explicit(allowed, memory_order_relaxed));
+    return g->ops->encode != NULL && snapshots_newest_index(g) < g->applied;
 }
 
 /* Lets groups take snapshots that have applied @least bytes since their last one, until these cover @bytes. Returns how

@@ -465,9 +465,7 @@ static void check_undone(struct trial *t)
     cluster_config_for_each (setting, m) {
         left += strncmp(setting->key, "group.", strlen("group.")) == 0;
     }
-    if (metadata_fsm_version(m) >= RESTORE_UNDO_VERSION) {
-        ORACLE_CHECK(t->drill.source->oracle, left == 0, "restore: %zu settings outlive the cancelled restore", left);
-    }
+    ORACLE_CHECK(t->drill.source->oracle, left == 0, "restore: %zu settings outlive the cancelled restore", left);
 }
 
 /* Returns how many objects there were, apart from the second cluster's own. */

@@ -71,7 +71,8 @@ static bool is_formed(void *data)
 
     for (unsigned i = 0; i < DRILL_NODES; i++) {
         struct cluster *c = d->nodes[i].node == NULL ? NULL : node_cluster(d->nodes[i].node);
-        if (c == NULL || !cluster_is_current(c) || metadata_fsm_version(cluster_metadata(c)) < RESTORE_VERSION) {
+        if (c == NULL || !cluster_is_current(c) ||
+            metadata_fsm_version(cluster_metadata(c)) < METADATA_OLDEST_VERSION) {
             return false;
         }
     }

@@ -563,9 +563,8 @@ static void strike(struct fleet *c)
     s.caller->fault_percent = 0;
     fleet_swarm_await_end(c);
     fleet_end_faults(c);
-    if (metadata_fsm_version(fleet_await_metadata(s.fleet)) >= GROUP_ACCOUNT_VERSION) {
-        delete_topic(&s.consumer);
-    }
+    (void)fleet_await_metadata(s.fleet);
+    delete_topic(&s.consumer);
 }
 
 /* Nobody works any more, so whatever is left stays unfinished for too long. */

@@ -114,13 +114,12 @@ static bool is_on(const struct metadata_fsm *m)
            cluster_config_number(m, CLUSTER_CONFIG_BACKUP_INTERVAL_MS) != NEVER_MS;
 }
 
-/* Half of the runs are encrypted, unless backups begin in an older cluster version. */
+/* Half of the runs are encrypted. */
 static bool needs_configs(struct fleet_backup *b, const struct metadata_fsm *m)
 {
     if (!b->has_chosen_encryption) {
         b->has_chosen_encryption = true;
-        b->oracle.is_encrypted =
-            fleet_choice(b->fleet, "encryption", 2) == 1 && metadata_fsm_version(m) >= BUCKET_KEY_VERSION;
+        b->oracle.is_encrypted = fleet_choice(b->fleet, "encryption", 2) == 1;
     }
     return is_on(m) != (b->on && !b->paused) ||
            (b->oracle.is_encrypted &&
@@ -143,7 +142,7 @@ static void configure(struct fleet_backup *b)
     for (unsigned i = 0; i < b->fleet->n; i++) {
         const struct fleet_node *n = &b->fleet->nodes[i];
         const struct metadata_fsm *m = led_metadata(n);
-        if (m != NULL && metadata_fsm_version(m) >= BACKUP_VERSION && needs_configs(b, m) &&
+        if (m != NULL && metadata_fsm_version(m) >= METADATA_OLDEST_VERSION && needs_configs(b, m) &&
             b->proposers[i].life_ns != n->begun_ns) {
             (void)sim_node_call(n->machine, propose, &b->proposers[i]);
         } else if (m != NULL && b->fleet->params->tier) {
@@ -229,7 +228,7 @@ static bool has_reached(const struct fleet_backup *b, uint64_t after)
 
     for (unsigned i = 0; i < b->fleet->n; i++) {
         const struct metadata_fsm *m = led_metadata(&b->fleet->nodes[i]);
-        if (m != NULL && (metadata_fsm_version(m) < BACKUP_VERSION || (!b->on && !is_on(m)))) {
+        if (m != NULL && !b->on && !is_on(m)) {
             return true;
         }
     }

@@ -262,7 +262,7 @@ static bool is_formed(void *data)
     struct fleet *c = data;
 
     for (unsigned i = 0; i < NODES; i++) {
-        if (c->nodes[i].node == NULL || !service_has_transactions_2(node_service(c->nodes[i].node))) {
+        if (c->nodes[i].node == NULL || !cluster_is_current(node_cluster(c->nodes[i].node))) {
             return false;
         }
     }

@@ -11,7 +11,7 @@ struct fleet_disks {
     unsigned starts;
     uint32_t added; /* shards, beyond those that every node begins with */
     uint32_t added_dirs;
-    bool may_grow;               /* the identity of the last start allows more */
+    bool may_grow;               /* the last start was that of a member */
     bool growing;                /* no start has succeeded since the last ones were added */
     char lost_log[ENV_PATH_MAX]; /* the next start finds this folder empty; "": none */
     bool has_logs;               /* a start has succeeded */

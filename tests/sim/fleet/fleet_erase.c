@@ -533,7 +533,7 @@ static void tick(void *data)
     struct lane *lanes = e->lanes;
     struct target t;
 
-    if (m == NULL || metadata_fsm_version(m) < ERASURE_VERSION) {
+    if (m == NULL || metadata_fsm_version(m) < METADATA_OLDEST_VERSION) {
         return;
     }
     const struct metadata_erasure *erasure = metadata_fsm_erasure(m);
@@ -617,8 +617,6 @@ static void start(struct fleet *c)
  */
 static bool can_complete(const struct fleet *c)
 {
-    const struct metadata_fsm *m = fleet_metadata(c);
-
     for (unsigned i = 0; i < c->n; i++) {
         if (!c->nodes[i].removed && (c->nodes[i].wiped || c->nodes[i].refused || c->nodes[i].dead)) {
             return false;
@@ -628,8 +626,7 @@ static bool can_complete(const struct fleet *c)
             return false;
         }
     }
-    return !c->workload.clocks_lie && (m == NULL || metadata_fsm_version(m) >= ERASURE_VERSION) &&
-           (c->config.liar == 0 || c->workload.replication >= 3);
+    return !c->workload.clocks_lie && (c->config.liar == 0 || c->workload.replication >= 3);
 }
 
 static void delete_and_await_round(struct fleet *c, struct fleet_erase *e)

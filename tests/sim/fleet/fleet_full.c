@@ -278,22 +278,11 @@ static bool is_between_heads(const struct full *f, unsigned i)
     return false;
 }
 
-static void check_passes_keep_limit(const struct full *f)
-{
-    for (unsigned i = 0; i < f->fleet->n && f->scene != SHRINKS && !f->by_disk; i++) {
-        const struct partition *p = partition_on(f, i, 0);
-        if (p != NULL && shard_partitions(p->replica.shard)->compactor.extract_room.exceeds_limit) {
-            oracle_violation(f->fleet->oracle, "full: node %u ignores a log.max.bytes that was never lowered", i + 1);
-        }
-    }
-}
-
 /* Passes and merges are too short for power cuts at random times. */
 static void run_a_while(struct full *f)
 {
     for (unsigned ms = 0; ms < 20; ms += 2) {
         sim_world_run_for(f->fleet->world, 2 * SIM_MS);
-        check_passes_keep_limit(f);
         for (unsigned i = 0; i < f->fleet->n && f->cuts > 0; i++) {
             if (is_between_heads(f, i) && fleet_draw(f->fleet, 0, 7) == 0) {
                 f->cuts--;
@@ -724,8 +713,7 @@ static void configure(struct fleet *c)
     c->config.log_file_bytes = (uint64_t)FILE_BYTES << full_is_steady(f);
     c->config.log_reserve_bytes = RESERVE_BYTES;
     c->config.snapshots = (struct group_snapshot_limits){.min_bytes = SNAPSHOT_BYTES / (c->params->mixed ? 8 : 1)};
-    c->config.snapshots.segment_bytes =
-        full_is_steady(f) && fleet_choice(c, "whole extracts", 3) == 0 ? UINT32_MAX : FILE_BYTES;
+    c->config.snapshots.segment_bytes = FILE_BYTES;
     f->keys = fleet_draw(c, 0, 3) == 0 ? ORACLE_KEYS : ROOM_BYTES / 100 * LIVE_PERCENT / VALUE_BYTES / f->partitions;
     c->workload.request_timeout_ms = MAX(c->workload.request_timeout_ms, REQUEST_MS);
     f->machine = sim_node_new(c->world, "filler");

@@ -125,9 +125,6 @@ struct fleet_node *fleet_grow_with_lost_log(struct fleet *c)
     struct lost_replicas lost = {.shard = shard, .keeps_vote = shard != 0 && !n->rotten};
     char path[LOG_DIRS_PATH_SIZE];
 
-    if (!cluster->id.may_grow) {
-        oracle_violation(c->oracle, "node %u may not grow, although all nodes have the newest version", n->i + 1);
-    }
     wal_group_each(shard_wal(shards_at(cluster->shards, shard)), note_replica, &lost);
     (void)snprintf(n->disks.lost_log, sizeof n->disks.lost_log, "%.200s", log_dirs_path(&cluster->id, shard, path));
     oracle_trace(c->oracle, "cluster: n%u loses %s with %u replicas", n->i + 1, path, lost.n);

@@ -3,7 +3,7 @@
 #include <stdio.h>
 
 #include "node/cluster/cluster_internal.h"
-#include "node/fsm/metadata/metadata_upgrade.h"
+#include "node/fsm/cluster_features.h"
 #include "tests/sim/fleet/fleet_internal.h"
 #include "tests/sim/fleet/fleet_zones.h"
 
@@ -115,7 +115,7 @@ static bool on_refused(struct fleet_node *n, int err)
 static void on_turn(struct fleet_node *n)
 {
     if (!n->copied) {
-        n->disks.may_grow = node_cluster(n->node)->id.may_grow;
+        n->disks.may_grow = identity_formed(&node_cluster(n->node)->id);
     }
     fleet_io_turn(n);
     fleet_once_turn(n);

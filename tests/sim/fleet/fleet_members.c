@@ -11,7 +11,6 @@
 #include "node/control/control_internal.h"
 #include "node/fsm/cluster_features.h"
 #include "node/fsm/metadata/cluster_config.h"
-#include "node/fsm/metadata/metadata_upgrade.h"
 #include "tests/sim/fleet/fleet_internal.h"
 
 #define NODES 5

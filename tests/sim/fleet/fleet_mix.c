@@ -60,8 +60,7 @@ void fleet_draw_config(struct fleet *c)
     f->seeds = c->n > 3 && fleet_draw(c, 0, 1) == 0 ? 3 : c->n; /* these found the cluster, and the others join */
     fleet_set_shards(c, 1 + fleet_choice(c, "shards", 2));
     f->snapshots.min_bytes = 256u << fleet_choice(c, "snapshot bytes", 6); /* so small that each run takes many */
-    f->snapshots.segment_bytes =
-        fleet_choice(c, "whole extracts", 11) == 10 ? UINT32_MAX : 256U << fleet_choice(c, "segment bytes", 5);
+    f->snapshots.segment_bytes = 256U << fleet_choice(c, "segment bytes", 5);
     f->snapshots.always_merges = fleet_choice(c, "merges", 7) < 4;
     f->snapshots.state_percent = 1 + fleet_choice(c, "state percent", 4) * 30;
     f->log_file_bytes = files[fleet_draw(c, 0, 3)];

@@ -97,8 +97,7 @@ static void move_done(void *data, int status, const struct frame *frame)
                           "node %u refuses a move because its disk hangs, but that disk has not stalled", move->node);
     } else {
         ORACLE_CHECK(r->fleet->oracle,
-                     error == 0 || error == ERR_NOT_FOUND || error == ERR_VERSION || has_too_few_replicas ||
-                         err_retriable(error),
+                     error == 0 || error == ERR_NOT_FOUND || has_too_few_replicas || err_retriable(error),
                      "a move between shards is refused: %s", answer->moves[0]->text);
     }
     cairn__native__move_replicas_response__free_unpacked(answer, NULL);

@@ -225,9 +225,9 @@ void fleet_repairs(struct fleet *c)
     const struct metadata_topic *keys = metadata_fsm_topic_named(m, ORACLE_KEYS_TOPIC);
     bool restart = fleet_draw(c, 0, 1) == 0;
 
-    if (keys != NULL && metadata_fsm_version(m) >= METADATA_EXTRACT_REPAIR_VERSION && fleet_draw(c, 0, 1) == 0) {
+    if (keys != NULL && fleet_draw(c, 0, 1) == 0) {
         rot_extracts(c, keys->partitions, restart);
-    } else if (metadata_fsm_version(m) >= METADATA_REPAIR_VERSION) {
+    } else {
         rot_logs(c, restart);
     }
 }

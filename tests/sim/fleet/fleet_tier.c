@@ -87,7 +87,6 @@ static void propose(struct env *env, void *data)
     body.topic_id = (ProtobufCBinaryData){sizeof id.bytes, id.bytes};
     body.set = pointers;
     body.n_set = FLEET_TIER_CONFIGS;
-    command.version = METADATA_CONFIGS_TRUSTED_VERSION;
     command.kind_case = CAIRN__COMMAND__METADATA_COMMAND__KIND_ALTER_TOPIC;
     command.alter_topic = &body;
     p->life_ns = p->node->begun_ns;

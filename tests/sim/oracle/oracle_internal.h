@@ -144,7 +144,6 @@ struct seen_replica {
     uint64_t stored;
     uint64_t base; /* its log begins after this entry */
     uint64_t extract; /* names the one that was checked last */
-    uint64_t whole_ticket; /* of the last extract that was being written while segments were not allowed */
     int64_t excess_start;  /* one past the local start at which its extract was first seen with too many deleted bytes */
     uint64_t rotted_extract; /* the index of its entry that a test has damaged, and checks itself */
     struct seen_gone gone;

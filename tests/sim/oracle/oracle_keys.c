@@ -142,14 +142,13 @@ static void check_bytes(struct oracle *o, struct seen_replica *r, const struct g
     int64_t start = partition_fsm_local_start(p->fsm);
     struct wal_group_info log;
 
-    r->whole_ticket = limit == 0 ? x->ticket : r->whole_ticket;
-    if (limit == 0 || x->log == NULL || g->state != GROUP_OPEN) {
+    if (x->log == NULL || g->state != GROUP_OPEN) {
         return;
     }
     wal_group_info(x->log, &log);
     uint64_t end = log.last_index + 1;
     bool is_rotten = o->rotten[r->key.node];
-    if (passes && shard_partitions(p->replica.shard)->compactor.ticket == x->ticket && x->ticket != r->whole_ticket &&
+    if (passes && shard_partitions(p->replica.shard)->compactor.ticket == x->ticket &&
         bytes_between(x->log, end - extract_added(g), end) > limit &&
         really_exceeds(x->log, end - extract_added(g), end, limit, is_rotten)) {
         oracle_violation(o, "compaction: a pass of group %" PRIu64 " has written two segments without a head", g->id);

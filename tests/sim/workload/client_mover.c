@@ -61,7 +61,6 @@ static void on_stored(void *data, int status, const struct frame *frame)
     case ERR_NOT_FOUND:        /* there was no move to cancel */
     case ERR_UNKNOWN_TOPIC:    /* it was deleted, or does not exist yet */
     case ERR_INVALID_REPLICAS: /* too few of these nodes live */
-    case ERR_VERSION:          /* the upgrade is not finalized */
         break;
     default:
         if (!err_retriable((int)answer->results[0]->error)) {
@@ -137,9 +136,7 @@ static void on_paced(void *data, int status, const struct frame *frame)
     struct mover *m = data;
 
     m->asking--;
-    m->raised =
-        m->raising && status == 0 &&
-        (frame->header.status == 0 || frame->header.status == ERR_VERSION || frame->header.status == ERR_NOT_FORMED);
+    m->raised = m->raising && status == 0 && (frame->header.status == 0 || frame->header.status == ERR_NOT_FORMED);
 }
 
 /* While there are faults, the throttle is so low that small logs meet it, and moves are paused now and then.

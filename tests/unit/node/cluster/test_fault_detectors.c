@@ -14,7 +14,6 @@
 #include "raft/wal/wal.h"
 
 #define NODES 6          /* node 1 is the one under test */
-#define OLD_VERSION 10   /* of release 0.4.0 */
 #define STILL UINT32_MAX /* the report of a node whose log has stood still */
 #define ROWS(rows) (sizeof(rows) / sizeof((rows)[0]))
 #define FAKE(type, name, ...)                                                                                          \
@@ -61,7 +60,7 @@ FAKE(struct transport_quality, transport_peer_quality, const struct transport *t
 
 FAKE(const struct transport_report *, transport_peer_report, const struct transport *t, uint32_t node)
 {
-    return w.nodes[node].quality.is_heard && w.nodes[node].kind != '3' ? &w.nodes[node].report : NULL;
+    return w.nodes[node].quality.is_heard && w.nodes[node].kind != 'r' ? &w.nodes[node].report : NULL;
 }
 
 FAKE(bool, transport_probe, struct transport *t, uint32_t node, uint64_t bytes_per_s)
@@ -126,7 +125,7 @@ static uint64_t now_ns(struct env *env)
 }
 
 /* One letter for each peer. Its lane is (w)ide, (n)arrow, (m)arginal or missing (x), or probes are (g)iven up. The peer
- * is (d)egraded, down (-), or of release 0.(4) or 0.(3). Its links are (s)tuck, or have stalled only (o)nce.
+ * is (d)egraded, down (-), or has sent no (r)eport yet. Its links are (s)tuck, or have stalled only (o)nce.
  * It reports that this node (f)laps. Or it is not heard, because its handshakes (h)ang. */
 static void set_peers(const char *kinds)
 {
@@ -135,7 +134,6 @@ static void set_peers(const char *kinds)
     for (uint32_t id = w.metadata.n_nodes; id > 1; id--) {
         char kind = kinds[id - 2];
         w.nodes[id].kind = kind;
-        w.nodes[id].node.version_max = kind == '4' ? OLD_VERSION : METADATA_COMMAND_VERSION;
         w.nodes[id].report.degraded = kind == 'd';
         w.nodes[id].quality.is_heard = kind != '-' && kind != 'h';
         w.nodes[id].quality.has_accepted = kind == 'h';
@@ -218,7 +216,7 @@ static void links_are_blamed_only_by_comparison(void **state)
         {"n-", true, TRANSPORT_PROBE_PASSED, 0},
         {"nx", true, TRANSPORT_PROBE_PASSED, 0},
         {"ng", true, TRANSPORT_PROBE_PASSED, 0},
-        {"n3", true, TRANSPORT_PROBE_PASSED, 0},
+        {"nr", true, TRANSPORT_PROBE_PASSED, 0},
         {"so", false, TRANSPORT_PROBE_NONE, NODE_LINKS_STUCK},
         {"ssw-", false, TRANSPORT_PROBE_NONE, NODE_LINKS_STUCK},
         {"oo", false, TRANSPORT_PROBE_NONE, 0}, /* new connections may help */
@@ -244,7 +242,7 @@ static void one_good_lane_ends_a_narrow_fault(void **state)
         bool recovers;
     } rows[] = {
         {"ww", true},  {"nw", true},  {"w-", true},  {"-w", true},  {"wx", true},  {"xw", true}, {"gw", true},
-        {"w3", true},  {"wd", true},  {"d-", true},  {"w", true},   {"33", true},  {"", true},   {"nn", false},
+        {"wr", true},  {"wd", true},  {"d-", true},  {"w", true},   {"rr", true},  {"", true},   {"nn", false},
         {"n-", false}, {"xn", false}, {"nd", false}, {"m-", false}, {"gg", false},
     };
 
@@ -292,14 +290,11 @@ static void a_disk_is_slow_only_beside_faster_ones_that_write(void **state)
         {"ww", {99, 100}, 400, false},
         {"ww", {1, STILL}, 400, false},
         {"w-", {1}, 400, true},
-        {"33", {0}, 400, false},
+        {"rr", {0}, 400, false},
         {"ww", {0, 0}, 400, false}, /* idle peers, ... */
         {"wwww", {400, 0, 0, 0}, 400, false},
         {"wwww", {1, 0, 0, 0}, 400, true}, /* ... which do not hide a slow disk either */
-        {"44", {5, 5}, 400, true},
-        {"44", {0, 0}, 400, true}, /* idle, or below 1 ms */
-        {"w4", {0, 0}, 400, true},
-        {"4444", {400, 0, 0, 0}, 400, false},
+        {"ww", {5, 5}, 400, true},
     };
 
     for (size_t i = 0; i < ROWS(rows); i++) {

@@ -23,7 +23,6 @@ struct fixture {
     struct cluster_log_dir dirs[SHARDS_MAX];
     struct identity_params params;
     uint32_t shards;     /* 0: one for each directory */
-    bool upgraded;       /* a start sees a cluster version that allows growth */
     uint64_t dies_at_op; /* the power fails at this operation of a start; 0: never */
     bool stops_before_recording;
     struct identity id;
@@ -95,9 +94,6 @@ static void open_node(struct env *env, void *data)
     }
     if (rv == 0 && !f->stops_before_recording) {
         rv = identity_check_wals(&f->id, logs, f->id.shards, f->errmsg);
-    }
-    if (rv == 0 && f->upgraded && !f->id.may_grow) {
-        rv = identity_write_may_grow(&f->id);
     }
     f->error = rv;
 }
@@ -183,6 +179,7 @@ static void a_missing_disk_is_refused_and_counts_no_start(void **state)
     assert_refused(f, DIRS("/a", "/b"), "it was in /c. Mount that disk and list its directory in log.dirs");
     assert_refused(f, DIRS("/empty"), "shard 0 is missing; it was in /a.");
     assert_refused(f, NULL, "shard 0 is missing; it was in /a.");
+    f->shards = 3;
     assert_refused(f, DIRS("/a", "/b", "/c", "/empty"), "/empty would stay unused");
     assert_int_equal(start(f, DIRS("/a", "/b", "/c")), 0);
     assert_int_equal(f->id.boot, 2);
@@ -236,7 +233,7 @@ static void a_node_without_log_dirs_keeps_its_layout(void **state)
     assert_int_equal(start(f, NULL), 0);
     assert_string_equal(log_dirs_path(&f->id, 0, path), "/var/cairn/shard-0");
     assert_int_equal(log_dirs_disk(&f->id, 0), 0);
-    assert_refused(f, DIRS("/a", "/b"), "keeps its logs in data.dir (/var/cairn)");
+    assert_refused(f, DIRS("/a", "/b"), "shard 0 is missing; it was in /var/cairn");
     assert_int_equal(start(f, NULL), 0);
 }
 
@@ -252,8 +249,6 @@ static void shards_share_directories(void **state)
     assert_int_equal(log_dirs_disk(&f->id, 2), 1);
     f->shards = 0;
     assert_refused(f, DIRS("/a", "/b"), "shards: 2 given, but /var/cairn has 3, and a node cannot lose shards");
-    f->shards = 4;
-    assert_refused(f, DIRS("/a", "/b"), "shards: 4 given; allowed: 3 or auto, because a node can get more");
 }
 
 /* Shards 0 and 3 are in the first directory. */
@@ -293,13 +288,10 @@ static uint8_t identity_version(const struct fixture *f)
     return version;
 }
 
-static void older_programs_can_read_the_identity_until_the_node_may_grow(void **state)
+static void the_identity_has_the_version_that_allows_growth(void **state)
 {
     struct fixture *f = *state;
 
-    assert_int_equal(start(f, NULL), 0);
-    assert_int_equal(identity_version(f), 1);
-    f->upgraded = true;
     assert_int_equal(start(f, NULL), 0);
     assert_int_equal(identity_version(f), 3);
 }
@@ -308,7 +300,6 @@ static void new_shards_go_to_new_directories_first(void **state)
 {
     struct fixture *f = *state;
 
-    f->upgraded = true;
     assert_int_equal(start(f, DIRS("/a")), 0);
     assert_int_equal(start(f, DIRS("/b", "/a")), 0);
     assert_logs_in(f, DIRS("/a", "/b"));
@@ -330,7 +321,6 @@ static void a_node_without_log_dirs_gets_a_disk_and_keeps_its_names(void **state
     struct fixture *f = *state;
     char path[LOG_DIRS_PATH_SIZE];
 
-    f->upgraded = true;
     f->params.dir = "/c";
     assert_int_equal(start(f, NULL), 0); /* another node */
     f->params.dir = "/var/cairn";
@@ -368,9 +358,6 @@ static void without_a_number_only_new_directories_add_shards(void **state)
 
     f->shards = 3;
     assert_int_equal(start(f, DIRS("/a", "/b")), 0);
-    assert_int_equal(shards_needed(f, DIRS("/a", "/b", "/c")), 3);
-    f->upgraded = true;
-    assert_int_equal(start(f, DIRS("/a", "/b")), 0);
     assert_int_equal(shards_needed(f, DIRS("/b", "/a")), 3);
     assert_int_equal(shards_needed(f, DIRS("/a", "/b", "/c", "/empty")), 5);
     assert_int_equal(shards_needed(f, DIRS("/a", "/empty")), 3);
@@ -381,7 +368,6 @@ static void a_start_that_fails_to_add_a_log_can_be_repeated_or_undone(void **sta
 {
     struct fixture *f = *state;
 
-    f->upgraded = true;
     assert_int_equal(start(f, DIRS("/a")), 0);
     f->stops_before_recording = true;
     f->shards = 3;
@@ -404,7 +390,6 @@ static void a_start_that_adds_disks_may_die_anywhere(void **state)
     for (uint64_t op = 1; died; op++) {
         for (uint64_t seed = 0; seed < 4; seed++) {
             struct fixture *f = fixture_new(op * 4 + seed);
-            f->upgraded = true;
             assert_int_equal(start(f, NULL), 0);
             struct uuid first = f->id.wal_uuids[0];
             f->dies_at_op = op;
@@ -452,7 +437,7 @@ int main(void)
         TEST(a_node_without_log_dirs_keeps_its_layout),
         TEST(shards_share_directories),
         TEST(no_directory_gets_more_than_fits_while_another_has_room),
-        TEST(older_programs_can_read_the_identity_until_the_node_may_grow),
+        TEST(the_identity_has_the_version_that_allows_growth),
         TEST(new_shards_go_to_new_directories_first),
         TEST(a_node_without_log_dirs_gets_a_disk_and_keeps_its_names),
         TEST(without_a_number_only_new_directories_add_shards),

@@ -123,7 +123,7 @@ static void a_start_needs_no_spare_file_and_may_die_anywhere(void **state)
     }
 }
 
-static void another_node_id_or_shard_count_is_refused(void **state)
+static void another_node_id_is_refused(void **state)
 {
     struct fixture f;
     (void)state;
@@ -135,11 +135,6 @@ static void another_node_id_or_shard_count_is_refused(void **state)
     assert_non_null(strstr(f.errmsg, "node.id: 8"));
     assert_non_null(strstr(f.errmsg, "allowed: 7"));
     f.params.node = 7;
-    f.params.shards = 3;
-    life(&f, NULL, SIM_END_KILL);
-    assert_int_equal(f.error, ERR_CONFIG);
-    assert_non_null(strstr(f.errmsg, "shards: 3"));
-    assert_non_null(strstr(f.errmsg, "allowed: 2"));
     f.params.shards = 0;
     life(&f, NULL, SIM_END_KILL);
     assert_int_equal(f.error, ERR_CONFIG);
@@ -370,7 +365,7 @@ int main(void)
         cmocka_unit_test(a_fresh_directory_gets_an_identity_that_lasts),
         cmocka_unit_test(a_start_needs_no_space),
         cmocka_unit_test(a_start_needs_no_spare_file_and_may_die_anywhere),
-        cmocka_unit_test(another_node_id_or_shard_count_is_refused),
+        cmocka_unit_test(another_node_id_is_refused),
         cmocka_unit_test(every_damaged_byte_is_noticed),
         cmocka_unit_test(logs_without_an_identity_are_refused),
         cmocka_unit_test(a_directory_in_use_is_refused),

@@ -147,6 +147,19 @@ static void add(const char *path, const char *kind, const char *part, uint64_t b
     n_regions += size > 0;
 }
 
+/* Rot in a snapshot that was dropped does no harm. */
+static const char *snapshot_kind(const struct wal_disk_record *r, const uint8_t *body)
+{
+    const struct wal_group *log = wal_group_find(replica(VICTIM, partition)->host->wal, r->group);
+    struct entry e;
+
+    if (log == NULL || !wal_kind_has_entry(r->kind)) {
+        return "snapshots";
+    }
+    assert_int_equal(entry_decode_header(body, &e), 0);
+    return wal_group_term(log, e.index) != 0 ? "kept snapshots" : "snapshots";
+}
+
 static void add_records(const char *path, const char *age, const uint8_t *file, uint64_t at, uint32_t n)
 {
     for (uint32_t i = 0; i < n; i++) {
@@ -157,7 +170,7 @@ static void add_records(const char *path, const char *age, const uint8_t *file, 
                  wal_kind_has_entry(r.kind) ? file[at + sizeof r + 1] : 0u,
                  r.group == METADATA_GROUP                            ? "metadata"
                  : (r.group & GROUP_EXTRACT_LOG) == GROUP_EXTRACT_LOG ? "extracts"
-                 : r.group & GROUP_STATE_LOG                          ? "snapshots"
+                 : r.group & GROUP_STATE_LOG                          ? snapshot_kind(&r, file + at + sizeof r)
                                                                       : "a partition");
         add(path, kind, "header", at, sizeof r, true);
         add(path, kind, "body", at + sizeof r, wal_kind_has_entry(r.kind) ? ENTRY_HEADER_SIZE : r.length, true);
@@ -239,6 +252,7 @@ static void all_kinds_are_there(void **state)
                                         "pages:",
                                         "ready:",
                                         "of snapshots: payload",
+                                        "of kept snapshots: payload",
                                         "newest flush 5" /* checkpoint */,
                                         "newest flush 1" /* its copy */,
                                         "newest flush 2" /* closing */,

@@ -188,6 +188,12 @@ static void plan(struct log *log)
     }
 }
 
+/* Of the extract: what retention has not deleted. */
+static int64_t live_bytes(const struct batch_index *b)
+{
+    return batch_index_log_begin(b) == 0 ? 0 : b->extract.bytes_end - b->parts[0].bytes_before;
+}
+
 /* The extract, @ms later: each record as its letter and offset, '*' for a marker, '.' for an empty batch. */
 static const char *after(struct log *log, int64_t ms)
 {
@@ -201,7 +207,7 @@ static const char *after(struct log *log, int64_t ms)
     if (log->index.extract.front.end != 0) {
         one_pass(log, COMPACTION_KEYS_MAX);
     }
-    if (compaction_is_due(&log->index, log->fsm) || compaction_live_bytes(&log->index) < log->index.extract.bytes / 2 ||
+    if (compaction_is_due(&log->index, log->fsm) || live_bytes(&log->index) < log->index.extract.bytes / 2 ||
         log->plain_end > 0) {
         one_pass(log, COMPACTION_KEYS_MAX);
     }

@@ -627,9 +627,9 @@ static void offsets_expire_in_time_although_the_leader_keeps_changing(void **sta
     call_reset(&call);
 }
 
-static void keep_offsets_of_topic_2(struct group_world *w, bool known, bool by_topic)
+static void keep_offsets_of_topic_2(struct group_world *w, bool known)
 {
-    struct coordinator_kept kept = {known, by_topic, 1, calloc(1, sizeof *kept.topics)};
+    struct coordinator_kept kept = {known, 1, calloc(1, sizeof *kept.topics)};
 
     assert_non_null(kept.topics);
     kept.topics[0] = (struct coordinator_kept_topic){topic_uuid(2), "g"};
@@ -649,10 +649,10 @@ static void offsets_in_a_retry_topic_expire_only_after_retries_are_off(void **st
         world_commit(w);
         call_reset(&call);
     }
-    for (int step = 0; step < 3; step++) { /* before the configs are known, before finalizing, and after it */
-        keep_offsets_of_topic_2(w, step > 0, step == 2);
+    for (int step = 0; step < 2; step++) { /* before the configs are known, and after it */
+        keep_offsets_of_topic_2(w, step > 0);
         world_pass(w, 7200000);
-        assert_int_equal(consumer_groups_find(w->fsm, "g")->n_offsets, step < 2 ? 2 : 1);
+        assert_int_equal(consumer_groups_find(w->fsm, "g")->n_offsets, step == 0 ? 2 : 1);
     }
     struct uuid retry = topic_uuid(2);
     assert_non_null(consumer_groups_offset(consumer_groups_find(w->fsm, "g"), &retry, 0));
@@ -703,7 +703,7 @@ static void offsets_of_topics_that_a_living_group_reads_no_more_expire(void **st
         send_heartbeat(w, &call, m.id, 1);
         world_pass(w, 9000);
     }
-    keep_offsets_of_topic_2(w, true, true); /* as if it were the group's retry topic */
+    keep_offsets_of_topic_2(w, true); /* as if it were the group's retry topic */
     coordinator_expire_unread(w->c, topics, 2);
     world_commit(w);
     assert_int_equal(g->n_offsets, 2);

@@ -1,4 +1,5 @@
 /* The offsets of open transactions, and what happens to their group before the transactions end. */
+#include "node/fsm/coordinator/coordinator_internal.h"
 #include "tests/unit/node/fsm/group_world.h"
 #include "tests/unit/node/fsm/snapshot_check.h"
 
@@ -6,14 +7,12 @@ enum { PLAIN = -1, ALICE = 1, BOB = 2 }; /* who commits: a consumer, or the tran
 
 static struct group_world w;
 static struct call call;
-static bool ordered;
 static int64_t number; /* of the transaction that sends offsets */
 static bool commits_previous;
 
 static int setup(void **state)
 {
     world_open(&w);
-    ordered = true;
     number = 1;
     commits_previous = false;
     return 0;
@@ -47,7 +46,6 @@ static int commit_as(const char *member, int32_t generation, int64_t producer, i
                                               .parts = &part,
                                               .n_parts = 1,
                                               .pends = producer != PLAIN,
-                                              .ordered = ordered,
                                               .producer_id = producer,
                                               .number = number,
                                               .commits_previous = commits_previous};
@@ -163,11 +161,31 @@ static void a_deleted_offset_does_not_return(void **state)
     assert_true(committed(0) == -1 && committed(1) == 51);
 }
 
-/* Until the upgrade is finalized, nodes of the earlier release apply the same entries. */
-static void unordered_offsets_are_applied_as_older_nodes_do(void **state)
+/* Logs from before cluster version 8 have such commands. */
+static void unordered_offsets_are_replayed_by_their_own_rules(void **state)
 {
-    ordered = false;
-    send_offset(ALICE, 0, 30);
+    Cairn__Command__ConsumerGroupCommand command = CAIRN__COMMAND__CONSUMER_GROUP_COMMAND__INIT;
+    Cairn__Command__ConsumerGroupPend pend = CAIRN__COMMAND__CONSUMER_GROUP_PEND__INIT;
+    Cairn__Command__ConsumerGroupCommit commit = CAIRN__COMMAND__CONSUMER_GROUP_COMMIT__INIT;
+    Cairn__Command__CommittedOffset offset = CAIRN__COMMAND__COMMITTED_OFFSET__INIT;
+    Cairn__Command__CommittedOffset *offsets[] = {&offset};
+    struct uuid topic = topic_uuid(0);
+    char group[] = "g";
+
+    offset.topic_id = (ProtobufCBinaryData){sizeof topic.bytes, topic.bytes};
+    offset.offset = 30;
+    commit.group = group;
+    commit.generation = -1;
+    commit.retention_ms = -1;
+    commit.offsets = offsets;
+    commit.n_offsets = 1;
+    pend.commit = &commit;
+    pend.producer_id = ALICE;
+    pend.number = number;
+    command.kind_case = CAIRN__COMMAND__CONSUMER_GROUP_COMMAND__KIND_PEND;
+    command.pend = &pend;
+    coordinator_propose_quietly(w.c, &command);
+    world_commit(&w);
     assert_null(consumer_groups_find(w.fsm, "g"));
     send_offset(PLAIN, 0, 10);
     delete_group();
@@ -203,7 +221,7 @@ int main(void)
         TEST(a_later_plain_commit_wins),
         TEST(a_deleted_group_does_not_return),
         TEST(a_deleted_offset_does_not_return),
-        TEST(unordered_offsets_are_applied_as_older_nodes_do),
+        TEST(unordered_offsets_are_replayed_by_their_own_rules),
         TEST(a_transaction_may_send_offsets_before_the_assignment),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

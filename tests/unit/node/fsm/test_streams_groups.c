@@ -104,17 +104,16 @@ static int beat(struct instance *instance, struct thread *t, int32_t epoch)
                          .task_offsets = offsets};
     struct streams_beat streams = {.message = &m, .standbys = app.standbys, .initial_delay_ms = 1000};
     char id[16];
-    struct call call = {
-        .beat = {.request = {.revision = app.revision, .replaced = app.replaced, .saves_restarts = true},
-                 .group = app.group,
-                 .streams = &streams,
-                 .member = id,
-                 .epoch = epoch,
-                 .client_id = "",
-                 .client_host = "",
-                 .session_timeout_ms = SESSION_MS,
-                 .owned_given = true,
-                 .rebalance_timeout_ms = SESSION_MS}};
+    struct call call = {.beat = {.request = {.revision = app.revision, .replaced = app.replaced},
+                                 .group = app.group,
+                                 .streams = &streams,
+                                 .member = id,
+                                 .epoch = epoch,
+                                 .client_id = "",
+                                 .client_host = "",
+                                 .session_timeout_ms = SESSION_MS,
+                                 .owned_given = true,
+                                 .rebalance_timeout_ms = SESSION_MS}};
 
     t->id = epoch == 0 ? ++app.last_id : t->id;
     (void)snprintf(id, sizeof id, "%u", t->id);

@@ -58,24 +58,22 @@ static int ask(enum txn_verb verb, int64_t producer_id, int32_t epoch, bool comm
     return v.error;
 }
 
-/* Older nodes must never get reserved parts, and an entry has no more than TXN_RESERVED_MAX. */
+/* An entry has no more than TXN_RESERVED_MAX. */
 static void only_a_commit_of_version_2_reserves_parts(void **state)
 {
     static const struct {
-        bool cluster_reserves;
         bool version_2;
         bool commit;
         uint32_t own;
         uint32_t earlier;
         uint32_t reserved;
     } rows[] = {
-        {true, true, true, 2, 0, 2},
-        {true, true, true, 2, 5, 5},
-        {true, true, true, TXN_RESERVED_MAX, 0, TXN_RESERVED_MAX},
-        {true, true, true, TXN_RESERVED_MAX + 1, 0, 0},
-        {false, true, true, 2, 0, 0},
-        {true, false, true, 2, 5, 0},
-        {true, true, false, 2, 5, 0},
+        {true, true, 2, 0, 2},
+        {true, true, 2, 5, 5},
+        {true, true, TXN_RESERVED_MAX, 0, TXN_RESERVED_MAX},
+        {true, true, TXN_RESERVED_MAX + 1, 0, 0},
+        {false, true, 2, 5, 0},
+        {true, false, 2, 5, 0},
     };
     static char id[] = "a";
     uint64_t all[TXN_RESERVED_MAX + 1];
@@ -91,7 +89,6 @@ static void only_a_commit_of_version_2_reserves_parts(void **state)
         t.partitions = t.reserved.partitions = all;
         t.n_partitions = rows[i].own;
         t.reserved.n_partitions = rows[i].earlier;
-        r.reserves = rows[i].cluster_reserves;
         r.version_2 = rows[i].version_2;
         txn_judge(&t, &r, &v);
         txn_verdict_reserve(&v, &t, &r);

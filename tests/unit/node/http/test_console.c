@@ -78,7 +78,6 @@ static bool holds_typed(const char *condition, const char *json, const char *typ
     bool matches;
 
     assert_int_equal(field_filter_parse(&condition, 1, &f, errmsg), 0);
-    assert_false(field_filter_is_extended(f));
     matches = field_filter_matches(f, &value, &seen);
     field_filter_free(f);
     return matches;

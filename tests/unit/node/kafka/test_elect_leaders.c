@@ -28,10 +28,9 @@ static unsigned count_misplaced(unsigned leader)
     return n;
 }
 
-static void open_and_restart(uint32_t version_max)
+static void open_and_restart(void)
 {
     door_defaults(&d);
-    d.version_max = version_max;
     door_open(&d, 3);
     assert_int_equal(door_create_topic(&d, "t", PARTITIONS, 3, &topic), 0);
     door_run(&d, 30000);
@@ -49,13 +48,7 @@ static void open_and_restart(uint32_t version_max)
 
 static int setup_current(void **state)
 {
-    open_and_restart(0);
-    return 0;
-}
-
-static int setup_older(void **state)
-{
-    open_and_restart(REMOTE_ELECTION_VERSION - 1);
+    open_and_restart();
     return 0;
 }
 
@@ -107,23 +100,12 @@ static void a_drained_node_gets_no_leadership(void **state)
     assert_int_equal(elect(TIMEOUT_MS, KAFKA_ERROR_REQUEST_TIMED_OUT), misplaced);
 }
 
-static void before_finalizing_only_the_asked_node_hands_over(void **state)
-{
-    unsigned elsewhere = count_misplaced(successor);
-
-    assert_int_equal(elect(TIMEOUT_MS, KAFKA_ERROR_REQUEST_TIMED_OUT), elsewhere);
-    kafka_door_close(&k);
-    kafka_door_open(&k, &d, successor);
-    assert_int_equal(elect(TIMEOUT_MS, 0), elsewhere);
-}
-
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(all_leaders_hand_over, setup_current, teardown),
         cmocka_unit_test_setup_teardown(a_request_without_a_timeout_still_has_its_effect, setup_current, teardown),
         cmocka_unit_test_setup_teardown(a_drained_node_gets_no_leadership, setup_current, teardown),
-        cmocka_unit_test_setup_teardown(before_finalizing_only_the_asked_node_hands_over, setup_older, teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

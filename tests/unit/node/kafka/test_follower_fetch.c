@@ -170,7 +170,7 @@ static void open_reader(struct reader *r, unsigned node, int32_t leader_epoch)
 }
 
 /* Three nodes, and a partition with one batch. */
-static void open_cluster(uint32_t version_max)
+static void open_cluster(void)
 {
     const struct service *service;
     uint64_t epoch;
@@ -179,7 +179,6 @@ static void open_cluster(uint32_t version_max)
     d.shards = 2;
     d.racks = true;
     d.crowd_groups = 1; /* heartbeats pause after each batch */
-    d.version_max = version_max;
     door_open(&d, 3);
     assert_int_equal(door_create_topic(&d, "t", 1, 3, &topic), 0);
     door_run(&d, SETTLE_MS);
@@ -199,13 +198,7 @@ static void open_cluster(uint32_t version_max)
 
 static int three_racks(void **state)
 {
-    open_cluster(0);
-    return 0;
-}
-
-static int before_finalizing(void **state)
-{
-    open_cluster(FOLLOWER_FETCH_VERSION - 1);
+    open_cluster();
     return 0;
 }
 
@@ -263,12 +256,6 @@ static void follower_describes_producers(void **state)
     kafka_door_ask(&at_follower.at, KAFKA_API_DESCRIBE_PRODUCERS, 0, &m, &r);
     assert_int_equal(r.topics[0].partitions[0].active_producers_count, 1);
     assert_int_equal(r.topics[0].partitions[0].active_producers[0].producer_id, 42);
-}
-
-static void needs_cluster_version(void **state)
-{
-    assert_string_equal(ask(&at_leader, 0), "0-1+0");
-    assert_string_equal(ask(&at_follower, 0), "NOT_LEADER_OR_FOLLOWER to leader");
 }
 
 static void can_be_switched_off(void **state)
@@ -483,7 +470,6 @@ int main(void)
         TEST(other_racks_stay_with_leader),
         TEST(follower_describes_producers),
         TEST(debugging_consumer_reads_every_replica),
-        cmocka_unit_test_setup_teardown(needs_cluster_version, before_finalizing, close_cluster),
         TEST(can_be_switched_off),
         TEST(follower_serves_each_commit_at_once),
         TEST(new_leader_announces_commits),

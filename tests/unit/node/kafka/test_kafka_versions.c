@@ -142,33 +142,6 @@ static void described_topics_are_never_created(void **state)
     assert_int_equal(r.topics[0].error_code, KAFKA_ERROR_INVALID_REQUEST);
 }
 
-static int open_before_streams_groups(void **state)
-{
-    door_defaults(&d);
-    d.version_max = STREAMS_GROUPS_VERSION - 1;
-    door_open(&d, 1);
-    assert_int_equal(door_create_topic(&d, "t", 1, 1, &topic), 0);
-    kafka_door_open(&k, &d, 1);
-    return 0;
-}
-
-static void streams_groups_wait_for_the_upgrade(void **state)
-{
-    struct kafka_api_versions_request m;
-    struct kafka_api_versions_response r;
-
-    kafka_api_versions_request_init(&m);
-    kafka_door_ask(&k, KAFKA_API_API_VERSIONS, 4, &m, &r);
-    assert_int_equal(r.api_keys_count, kafka_apis_count - 2);
-    for (int32_t i = 0; i < r.api_keys_count; i++) {
-        assert_not_in_range(r.api_keys[i].api_key, KAFKA_API_STREAMS_GROUP_HEARTBEAT,
-                            KAFKA_API_STREAMS_GROUP_HEARTBEAT + 1);
-    }
-    for (int32_t i = 0; i < r.finalized_features_count; i++) {
-        assert_false(kafka_string_equal(r.finalized_features[i].name, kafka_string("streams.version")));
-    }
-}
-
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -178,7 +151,6 @@ int main(void)
         TEST(a_group_that_is_not_deleted_has_a_reason),
         TEST(partitions_are_described_page_by_page),
         TEST(described_topics_are_never_created),
-        cmocka_unit_test_setup_teardown(streams_groups_wait_for_the_upgrade, open_before_streams_groups, teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

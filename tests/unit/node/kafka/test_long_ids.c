@@ -131,35 +131,10 @@ static void long_ids_are_stored_in_full(void **state)
     assert_int_equal(ask_delete_group(2, longest), 0);
 }
 
-static int open_version_7(void **state)
-{
-    door_defaults(&d);
-    d.version_max = CONSUMER_LONG_IDS_METADATA_VERSION - 1;
-    door_open(&d, 1);
-    assert_int_equal(door_create_topic(&d, "t", 4, 1, &topic), 0);
-    kafka_door_open(&k, &d, 1);
-    return 0;
-}
-
-static void long_ids_wait_for_the_upgrade(void **state)
-{
-    await_coordinators();
-    assert_int_equal(commit_in_transaction(id_of(249), id_of(249), 3), 0);
-    assert_int_equal(ask_find(&k, 4, id_of(250), 0).error_code, KAFKA_ERROR_INVALID_GROUP_ID);
-    assert_int_equal(commit(id_of(250)), KAFKA_ERROR_INVALID_GROUP_ID);
-    assert_int_equal(join_as(id_of(250), "instance"), KAFKA_ERROR_INVALID_GROUP_ID);
-    assert_int_equal(join_as("g", id_of(250)), KAFKA_ERROR_INVALID_REQUEST);
-    assert_int_equal(init_producer(id_of(250)).error_code, KAFKA_ERROR_INVALID_REQUEST);
-    assert_int_equal(commit_in_transaction("a", id_of(250), 3), KAFKA_ERROR_INVALID_GROUP_ID);
-    assert_int_equal(commit_in_transaction("b", id_of(250), 5), KAFKA_ERROR_INVALID_GROUP_ID);
-    assert_int_equal(ask_list(4, NULL, NULL), 1);
-}
-
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(long_ids_are_stored_in_full, open_one_node, close_nodes),
-        cmocka_unit_test_setup_teardown(long_ids_wait_for_the_upgrade, open_version_7, close_nodes),
     };
 
     memset(longest, 'x', KAFKA_STRING_SIZE_MAX);

@@ -25,23 +25,12 @@
 static struct door d;
 static struct door_conn *admin;
 
-static int open_version(uint32_t version)
+static int setup(void **state)
 {
     door_defaults(&d);
-    d.version_max = version;
     door_open(&d, 1);
     admin = door_connect_admin(&d, 1);
     return 0;
-}
-
-static int open_newest(void **state)
-{
-    return open_version(0);
-}
-
-static int open_version_7(void **state)
-{
-    return open_version(7);
 }
 
 static int teardown(void **state)
@@ -133,17 +122,6 @@ static void many_groups_have_retries_and_are_listed(void **state)
     assert_int_equal(count_group_resources(), GROUPS);
 }
 
-static void each_group_takes_one_config_before_the_upgrade(void **state)
-{
-    const uint32_t fitting = 448;
-
-    for (uint32_t i = 0; i < fitting; i++) {
-        assert_int_equal(enable_retries(i, 1), 0);
-    }
-    assert_int_equal(enable_retries(fitting, 1), ERR_INVALID_CONFIG);
-    assert_int_equal(set_config("moves.concurrency", "7"), 0);
-}
-
 static void a_change_derives_only_the_rules_that_it_affects(void **state)
 {
     const struct queue_rules *untouched;
@@ -179,10 +157,9 @@ static void queue_configs_of_long_group_ids_are_refused(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(many_groups_have_retries_and_are_listed, open_newest, teardown),
-        cmocka_unit_test_setup_teardown(each_group_takes_one_config_before_the_upgrade, open_version_7, teardown),
-        cmocka_unit_test_setup_teardown(a_change_derives_only_the_rules_that_it_affects, open_newest, teardown),
-        cmocka_unit_test_setup_teardown(queue_configs_of_long_group_ids_are_refused, open_newest, teardown),
+        cmocka_unit_test_setup_teardown(many_groups_have_retries_and_are_listed, setup, teardown),
+        cmocka_unit_test_setup_teardown(a_change_derives_only_the_rules_that_it_affects, setup, teardown),
+        cmocka_unit_test_setup_teardown(queue_configs_of_long_group_ids_are_refused, setup, teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

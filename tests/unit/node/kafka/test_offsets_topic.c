@@ -505,7 +505,6 @@ static void asking_for_it_creates_the_coordinators(void **state)
 
 static void a_users_topic_of_that_name_keeps_working_after_the_upgrade(void **state)
 {
-    Cairn__Native__UpgradeClusterRequest upgrade = CAIRN__NATIVE__UPGRADE_CLUSTER_REQUEST__INIT;
     uint8_t batch[BATCH_ROOM];
     size_t size = door_batch(batch, sizeof batch, -1, 0, 0, 10, 0);
     struct uuid id;
@@ -521,8 +520,6 @@ static void a_users_topic_of_that_name_keeps_working_after_the_upgrade(void **st
     d.version_max = 0;
     door_start(&d, 1);
     door_run(&d, 5000);
-    upgrade.finalize = true;
-    assert_int_equal(access_call(door_connect(&d, 1), CALL_UPGRADE_CLUSTER, &upgrade.base), 0);
     kafka_door_open(&k, &d, 1);
     assert_false(describe().is_internal);
     assert_int_equal(produce(NEWEST, NAME, 0, -1, batch, size).error_code, 0);

@@ -25,10 +25,9 @@ static char *id_of(size_t length)
     return longest + sizeof longest - 1 - length;
 }
 
-static void open_version(uint32_t version)
+static void open_node(void)
 {
     door_defaults(&d);
-    d.version_max = version;
     door_open(&d, 1);
 }
 
@@ -64,7 +63,7 @@ static bool is_throttled(size_t length, uint64_t bytes)
 
 static void a_quota_counts_for_the_whole_id(void **state)
 {
-    open_version(0);
+    open_node();
     assert_int_equal(set_quota(id_of(63)), 0);
     assert_int_equal(set_quota(id_of(100)), 0);
     assert_int_equal(set_quota(id_of(1024)), 0);
@@ -79,7 +78,7 @@ static void each_id_has_the_default_quota_for_itself(void **state)
     static const size_t lengths[] = {63, 64, 65, 1024, 1025, 1026, 4999, 5000};
     char any[] = QUOTA_DEFAULT;
 
-    open_version(0);
+    open_node();
     assert_int_equal(set_quota(any), 0);
     for (size_t i = 0; i < sizeof lengths / sizeof lengths[0]; i++) {
         assert_false(is_throttled(lengths[i], 1));
@@ -87,20 +86,11 @@ static void each_id_has_the_default_quota_for_itself(void **state)
     }
 }
 
-static void a_quota_names_the_beginning_before_the_upgrade(void **state)
-{
-    open_version(7);
-    assert_int_equal(set_quota(id_of(64)), ERR_VERSION);
-    assert_int_equal(set_quota(id_of(63)), 0);
-    assert_true(is_throttled(100, OVER_BURST));
-    assert_false(is_throttled(101, 1));
-}
-
 static void a_burst_of_ten_seconds_is_free_and_the_rate_holds(void **state)
 {
     uint64_t bytes = 0;
 
-    open_version(0);
+    open_node();
     assert_int_equal(set_quota(id_of(1)), 0);
     for (int idle = 0; idle < 2; idle++) { /* a long pause earns no larger burst */
         door_run(&d, 60000);
@@ -122,7 +112,7 @@ static void a_response_may_use_what_is_left_of_the_burst(void **state)
     struct service_identity who;
     const struct service_context ctx = {.who = &who, .listener = "client", .client = "", .address = "127.0.0.1:1"};
 
-    open_version(0);
+    open_node();
     assert_int_equal(set_quota(id_of(1)), 0);
     struct service *s = node_service(d.nodes[0].node);
     service_identity_init(&who);
@@ -139,7 +129,6 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_teardown(a_quota_counts_for_the_whole_id, teardown),
         cmocka_unit_test_teardown(each_id_has_the_default_quota_for_itself, teardown),
-        cmocka_unit_test_teardown(a_quota_names_the_beginning_before_the_upgrade, teardown),
         cmocka_unit_test_teardown(a_burst_of_ten_seconds_is_free_and_the_rate_holds, teardown),
         cmocka_unit_test_teardown(a_response_may_use_what_is_left_of_the_burst, teardown),
     };

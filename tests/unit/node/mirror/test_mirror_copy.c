@@ -336,22 +336,6 @@ static void a_truncation_is_remembered_when_its_evidence_is_gone(void **state)
     expect(MIRROR_CAUSE_TRUNCATED, "truncated", 30);
 }
 
-static void deleted_records_stop_it_before_the_upgrade_is_finalized(void **state)
-{
-    door_defaults(&w.door);
-    w.door.version_max = MIRROR_GAP_VERSION - 1;
-    open_world(3);
-    copy_three_batches();
-    mirror_world_pause(&w, true);
-    assert_int_equal(mirror_world_status(&w, p)->state, MIRROR_COPY_PAUSED);
-    refill();
-    source_delete_records(p, 45);
-    mirror_world_replace_leader(&w, p);
-    mirror_world_pause(&w, false);
-    expect(MIRROR_CAUSE_RECORDS_DELETED, "from offset 30 to 39", 30);
-    assert_int_equal(partition_fsm_log_start(copy()), 0);
-}
-
 static void copy_compacted(void)
 {
     source_set_config(topic, "cleanup.policy", "compact");
@@ -1119,7 +1103,6 @@ int main(int argc, char **argv)
         ON(one_node, a_new_epoch_is_checked_without_fencing),
         ON(one_node, a_leader_without_the_copied_epoch_stops_it),
         ON(three_nodes, a_truncation_is_remembered_when_its_evidence_is_gone),
-        ON(NULL, deleted_records_stop_it_before_the_upgrade_is_finalized),
         ON(three_nodes, it_continues_after_deleted_records_and_reports_the_gap),
         ON(one_node, a_gap_spares_the_records_of_a_topic_with_its_own_retention),
         ON(one_node, a_wrong_offset_out_of_range_only_makes_it_wait),

@@ -440,7 +440,7 @@ static void delete_all_records(struct uuid id)
     assert_int_equal(access_call(door_connect(&d, door_leader(&d, &id, 0)), CALL_DELETE_RECORDS, &m.base), 0);
 }
 
-/* Keys without a result are those of a call from before the upgrade was finalized. A tombstone holds up their round,
+/* Keys without a result are those of a call below cluster version 12. A tombstone holds up their round,
  * but only until it is deleted. */
 static void a_request_without_a_number_is_awaited(void **state)
 {

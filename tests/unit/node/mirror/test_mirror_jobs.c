@@ -233,8 +233,6 @@ static void the_first_producer_after_a_promotion_loses_nothing(void **state)
 /* A cluster from before version 8 has issued small ids, like the source. */
 static void own_producers_with_an_id_of_the_source_lose_nothing(void **state)
 {
-    Cairn__Command__MetadataCommand command = CAIRN__COMMAND__METADATA_COMMAND__INIT;
-    Cairn__Command__SetClusterVersion finalize = CAIRN__COMMAND__SET_CLUSTER_VERSION__INIT;
     int64_t old_producer;
 
     scene_close();
@@ -244,13 +242,11 @@ static void own_producers_with_an_id_of_the_source_lose_nothing(void **state)
     d.version_max = 0;
     for (unsigned id = 1; id <= d.n; id++) {
         door_kill(&d, id);
-        door_start(&d, id);
-        door_run(&d, 3000);
     }
-    finalize.version = FOLLOW_METADATA_VERSION;
-    command.kind_case = CAIRN__COMMAND__METADATA_COMMAND__KIND_SET_CLUSTER_VERSION;
-    command.set_cluster_version = &finalize;
-    commit_command(&command);
+    for (unsigned id = 1; id <= d.n; id++) {
+        door_start(&d, id);
+    }
+    door_run(&d, 9000);
     assert_in_range(new_producer_id(), PRODUCER_ID_BASE_MIN, PRODUCER_ID_BASE_MAX);
     append_as(input, old_producer, 0, false);
     mirror_all();

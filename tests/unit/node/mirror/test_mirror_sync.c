@@ -270,23 +270,6 @@ static void removals_are_followed_after_a_pause_and_a_restart(void **state)
     AWAIT(has_note("differs_from_source", "cairn acl revoke 'o'\"'\"'neil' --write 'topic:*' --host 10.0.0.0/8\""));
 }
 
-static void truncated_names_are_not_copied(void **state)
-{
-    struct kafka_describe_acls_response_resource *rules = add_source_rules();
-    char longest[1023] = "User:";
-    Cairn__Native__MirrorSpec spec = SPEC;
-
-    memset(longest + 5, 'u', sizeof longest - 5);
-    rules->acls[0].principal = (struct kafka_string){longest, sizeof longest};
-    rules->acls[0].permission_type = DENY;
-    rules->acls[1].principal = (struct kafka_string){"User:bob\0by", 11};
-    source.cluster_id = "ae9ed809-94b6-7b9a-e181-6c5bced4188f"; /* Cairn 0.3.0 */
-    spec.sync_acls = true;
-    set_mirror_to(spec);
-    expect_no_promotion("may have truncated");
-    assert_int_equal(rules_here(), 0);
-}
-
 /* An opposite mirror may carry it to the source. */
 static void a_local_change_stays_for_a_while_if_the_source_is_cairn(void **state)
 {
@@ -378,7 +361,6 @@ int main(int argc, char **argv)
         SCENE(offsets_are_deleted_only_if_their_coordinator_confirms_it),
         SCENE(acls_follow_except_the_rule_that_stops_producers),
         SCENE(group_acls_become_roles_on_request),
-        SCENE(truncated_names_are_not_copied),
         SCENE(removals_are_followed_after_a_pause_and_a_restart),
         SCENE(a_local_change_stays_for_a_while_if_the_source_is_cairn),
         SCENE(what_is_not_synced_only_warns),

@@ -23,10 +23,9 @@ static struct door_conn *conns[DOOR_NODES_MAX + 1];
 static unsigned n_nodes;
 static char answer[1u << 16];
 
-static void open_nodes(unsigned n, uint32_t version_max)
+static void open_nodes(unsigned n)
 {
     door_defaults(&d);
-    d.version_max = version_max;
     door_open(&d, n);
     n_nodes = n;
     for (unsigned i = 1; i <= n; i++) {
@@ -36,19 +35,13 @@ static void open_nodes(unsigned n, uint32_t version_max)
 
 static int open_one(void **state)
 {
-    open_nodes(1, 0);
+    open_nodes(1);
     return 0;
 }
 
 static int open_three(void **state)
 {
-    open_nodes(3, 0);
-    return 0;
-}
-
-static int open_not_finalized(void **state)
-{
-    open_nodes(1, 7);
+    open_nodes(3);
     return 0;
 }
 
@@ -582,21 +575,6 @@ static void deletion_respects_references_as_confluent_does(void **state)
     RUN(steps);
 }
 
-static void what_older_nodes_cannot_follow_waits_for_the_upgrade(void **state)
-{
-    static const struct step steps[] = {
-        {"PUT", "/config", "{'normalize':true}", 422, "--finalize"},
-        {"PUT", "/config", "{'compatibility':'full','normalize':false}", 200, "FULL"},
-        {"PUT", "/mode", "{'mode':'READONLY_OVERRIDE'}", 422, "--finalize"},
-        {"PUT", "/mode/:.c:", "{'mode':'READONLY'}", 422, "--finalize"},
-        {"POST", "/subjects/s/versions", EDITION, 422, "--finalize"},
-        {"POST", "/subjects/s/versions", INT, 200, "'id':1,"},
-        {"POST", "/subjects/:.c:s/versions", INT, 200, "'id':1,"},
-        {"GET", "/schemas/ids/1?subject=:.c:s", "", 200, "`int`"},
-    };
-    RUN(steps);
-}
-
 #define KEKS "/dek-registry/v1/keks"
 #define KEK(more) "{\"name\":\"k\",\"kmsType\":\"t\",\"kmsKeyId\":\"i\"" more "}"
 #define DEK(more) "{\"encryptedKeyMaterial\":\"AAAA\"" more "}"
@@ -643,12 +621,6 @@ static void keys_follow_confluents_api(void **state)
     expect(1, "PUT", "/config", "{\"defaultRuleSet\":{\"domainRules\":[]}}", 422, "defaultRuleSet");
 }
 
-static void keys_wait_for_the_upgrade(void **state)
-{
-    expect(1, "POST", KEKS, KEK(""), 422, "upgrade --finalize");
-    expect(1, "GET", KEKS, "", 200, "[]");
-}
-
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -673,9 +645,6 @@ int main(void)
         cmocka_unit_test_setup_teardown(loose_defaults_can_be_imported_and_then_used, open_one, close_all),
         cmocka_unit_test_setup_teardown(deletion_respects_references_as_confluent_does, open_one, close_all),
         cmocka_unit_test_setup_teardown(keys_follow_confluents_api, open_three, close_all),
-        cmocka_unit_test_setup_teardown(keys_wait_for_the_upgrade, open_not_finalized, close_all),
-        cmocka_unit_test_setup_teardown(what_older_nodes_cannot_follow_waits_for_the_upgrade, open_not_finalized,
-                                        close_all),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

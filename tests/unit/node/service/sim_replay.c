@@ -589,17 +589,7 @@ static void redrive_true_records(void)
     ledger.n_letters = 0;
 }
 
-static void upgrade(bool finalizes)
-{
-    Cairn__Native__UpgradeClusterRequest m = CAIRN__NATIVE__UPGRADE_CLUSTER_REQUEST__INIT;
-
-    d.version_max = 0;
-    restart_all_nodes();
-    m.finalize = finalizes;
-    require(access_call(admin, CALL_UPGRADE_CLUSTER, &m.base) == 0, "an upgrade", "it was refused");
-}
-
-/* With an odd seed, the first half of the letters has no origin id. */
+/* With an odd seed, the first half of the changes of names is from before cluster version 13, and has no origin ids. */
 static void run_origin_seed(uint64_t seed)
 {
     open_cluster(seed, seed % 2 == 1 ? ORIGIN_ID_VERSION - 1 : 0);
@@ -622,7 +612,8 @@ static void run_origin_seed(uint64_t seed)
         struct true_topic **t = &ledger.existing[sim_rng_range(&rng, 0, ledger.n_existing - 1)];
         uint64_t dice = sim_rng_range(&rng, 0, 11);
         if (step == ORIGIN_STEPS / 2) {
-            upgrade(seed % 4 != 3);
+            d.version_max = 0;
+            restart_all_nodes();
         } else if (dice <= 1) {
             replace_topic(t, dice == 1);
             fail_finally(*t, 0);

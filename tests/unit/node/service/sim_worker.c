@@ -93,14 +93,13 @@ static void restart_node(unsigned id)
     door_run(&d, 3000);
 }
 
-static void open_world(uint32_t version_max)
+static void open_world(void)
 {
     const char *seed = getenv("CAIRN_SIM_SEED");
 
     door_defaults(&d);
     d.seed = seed != NULL ? strtoull(seed, NULL, 10) : 1;
     d.shards = 2;
-    d.version_max = version_max;
     door_open(&d, 3);
     admin = door_connect_admin(&d, 1);
     door_run(&d, 2000);
@@ -115,7 +114,7 @@ static void open_world(uint32_t version_max)
 
 static int setup_current(void **state)
 {
-    open_world(0);
+    open_world();
     return 0;
 }
 
@@ -585,18 +584,6 @@ static void an_acceptance_from_before_a_reset_does_not_count(void **state)
     member_close(&other);
     assert_true(door_until(&d, has_exited, &workers[0], LIMIT_MS));
     assert_int_equal(queue_start(leader_queue()), 0);
-}
-
-static void no_lock_is_stored_before_the_upgrade_is_finalized(void **state)
-{
-    open_world(STORED_LOCKS_VERSION - 1);
-    assert_int_equal(try_config("group.g.share.order", "partition"), ERR_INVALID_CONFIG);
-    hold_first_record();
-    assert_int_equal(leader_queue()->counts[QUEUE_LOCKED], 1);
-    assert_int_equal(leader_queue()->items[0].lock, 0);
-    assert_true(door_until(&d, has_exited, &workers[0], LIMIT_MS));
-    assert_true(workers[0].warned_of_version);
-    assert_int_equal(queue_start(leader_queue()), KEYS);
 }
 
 /* ---- results, pauses and jobs that hang -------------------------------------------------------------------------- */
@@ -1092,7 +1079,6 @@ int main(int argc, char **argv)
         TEST(the_late_acceptance_of_a_slow_job_ends_its_retries),
         TEST(a_circuit_breaker_uses_no_attempts),
         TEST(a_returned_job_waits_for_its_delay_without_a_slot),
-        cmocka_unit_test_teardown(no_lock_is_stored_before_the_upgrade_is_finalized, teardown),
     };
 
     if (argc == 3) {

@@ -115,9 +115,12 @@ static void guesses_are_limited_and_hold_up_no_known_password(void **state)
         c[i] = door_connect(&d, 1);
     }
     assert_int_equal(access_wait(c[0], send_plain(c[0], "one")), 0);
+    sim_node_pause(d.nodes[0].machine); /* so that the guesses arrive together */
     for (int i = 1; i <= 40; i++) {
         sent[i] = send_plain(c[i], i < 40 ? "bad" : "one");
     }
+    door_run(&d, 100);
+    sim_node_resume(d.nodes[0].machine);
     assert_int_equal(access_wait(c[40], sent[40]), 0);
     for (int i = 1; i < 40; i++) {
         int rv = access_wait(c[i], sent[i]);

@@ -42,10 +42,9 @@ static int produce(size_t value_bytes, size_t extra, int64_t time_ms)
     return error;
 }
 
-static void open_node(uint32_t version_max)
+static void open_node(void)
 {
     door_defaults(&d);
-    d.version_max = version_max;
     d.log_max_bytes = 1U << 30;
     door_open(&d, 1);
     admin = door_connect(&d, 1);
@@ -54,7 +53,7 @@ static void open_node(uint32_t version_max)
 
 static void batches_stay_below_16_mib_whatever_is_configured(void **state)
 {
-    open_node(0);
+    open_node();
     assert_int_equal(produce(100, RECORD_BATCH_SIZE_MAX, 1000), ERR_BATCH_TOO_BIG);
     assert_false(has_finding("large_batches_refused", "", "")); /* Kafka would have refused it too */
     set_config("message.max.bytes", "2147483647");
@@ -62,16 +61,6 @@ static void batches_stay_below_16_mib_whatever_is_configured(void **state)
     assert_int_equal(produce(RECORD_BATCH_SIZE_MAX - 200, 0, 1000), 0);
     assert_int_equal(produce(RECORD_BATCH_SIZE_MAX - 200, 200, 1000), ERR_BATCH_TOO_BIG);
     assert_true(has_finding("large_batches_refused", "Topic \"t\"", "16 MiB"));
-}
-
-static void an_unfinalized_cluster_keeps_the_old_limits(void **state)
-{
-    open_node(9);
-    assert_int_equal(alter_topic("t", "max.message.bytes", "16777216"), 0);
-    assert_int_equal(alter_topic("t", "max.message.bytes", "16777217"), ERR_VERSION);
-    assert_int_equal(try_config("message.max.bytes", "16777217"), ERR_VERSION);
-    assert_int_equal(produce(10, 0, RECORD_TIMESTAMP_NONE), 0);
-    assert_int_equal(produce(10, 0, -2), ERR_INVALID_TIMESTAMP);
 }
 
 static void assert_in_force(const struct uuid *id, uint32_t message_max_bytes, bool committed)
@@ -120,7 +109,6 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_teardown(batches_stay_below_16_mib_whatever_is_configured, teardown),
-        cmocka_unit_test_teardown(an_unfinalized_cluster_keeps_the_old_limits, teardown),
         cmocka_unit_test_teardown(a_config_is_in_force_everywhere_when_its_change_returns, teardown),
     };
 

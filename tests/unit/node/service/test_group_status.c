@@ -348,22 +348,6 @@ static void share_group_loses_records_too(void **state)
     assert_int_equal(lag_of("g")->status->lost_records, 10);
 }
 
-static void older_cluster_shows_a_loss_but_stores_nothing(void **state)
-{
-    door_defaults(&d);
-    d.version_max = 7;
-    door_open(&d, 1);
-    assert_int_equal(door_create_topic(&d, "t", 1, 1, &topic), 0);
-    admin = door_connect_admin(&d, 1);
-    write_records(&topic, 0, 100);
-    commit("g", 10);
-    delete_records(60);
-    assert_int_equal(lag_of("g")->status->lost_records, 50);
-    assert_int_equal(ask_lag("g", true)->error, ERR_VERSION);
-    commit("g", 100);
-    expect_healthy("g");
-}
-
 /* ---- statuses ---------------------------------------------------------------------------------------------------- */
 
 static void stalled_partition_names_its_member_unless_muted(void **state)
@@ -981,23 +965,18 @@ static void account_is_incomplete_while_the_only_replica_of_a_queue_is_away(void
     assert_int_equal(a->unread_records, 7);
 }
 
-static void open_before_finalizing(void)
+static void retries_that_a_deleted_group_may_have_read_are_only_a_note(void **state)
 {
     door_defaults(&d);
-    d.version_max = GROUP_ACCOUNT_VERSION - 1;
     door_open(&d, 3);
     assert_int_equal(door_create_topic(&d, "t", 1, 3, &topic), 0);
     admin = door_connect_admin(&d, 1);
-}
-
-static void retries_that_a_deleted_group_may_have_read_are_only_a_note(void **state)
-{
-    open_before_finalizing();
     struct uuid failed = enable_retries("24");
 
     set_config("group.lag.tolerance.seconds", "4");
     set_config("group.g.retry.backoff.ms", "1");
     write_records(&failed, 0, 7);
+    door_run(&d, 5000); /* the records must be older than the nodes' starts */
     restart_all();
     assert_true(warns_after(30000, "group_retries_unread", "not known whether it had read the 7 records"));
     assert_false(has_finding("group_retries_unread", "waited", ""));
@@ -1039,24 +1018,6 @@ static void check_names_the_groups_with_most_dead_letters(void **state)
         (void)snprintf(name, sizeof name, "\"g%u\" has %u open", i, i);
         assert_int_equal(has_finding("group_dead_letters", name, ""), i > 2);
     }
-}
-
-static void drops_are_counted_before_finalizing_too(void **state)
-{
-    static struct member m;
-
-    open_before_finalizing();
-    set_config("group.g.share.auto.offset.reset", "earliest");
-    set_config("group.g.share.delivery.count.limit", "1");
-    write_records(&topic, 0, 1);
-    (void)join("g", "t", true);
-    member_open(&m, "g", 0);
-    assert_int_equal(member_poll(&m), 1);
-    member_close(&m);
-    assert_int_equal(lag_of("g")->account->dropped_records, 1);
-    assert_int_equal(queues_after(partition_fsm_queues(leader_partition(&topic)->fsm), NULL)->dropped, 0);
-    assert_int_equal(ask_lag("g", true)->acknowledged_records, 1);
-    expect_healthy("g");
 }
 
 /* The member's client has dropped "t" from its subscription, and goes on with "u". */
@@ -1244,7 +1205,6 @@ int main(void)
         cmocka_unit_test_setup_teardown(loss_is_counted_if_the_consumer_resets_at_once, setup, close_all),
         cmocka_unit_test_setup_teardown(loss_is_counted_if_an_operator_resets_at_once, setup, close_all),
         cmocka_unit_test_setup_teardown(share_group_loses_records_too, open_monitored, close_all),
-        cmocka_unit_test_teardown(older_cluster_shows_a_loss_but_stores_nothing, close_all),
         cmocka_unit_test_setup_teardown(stalled_partition_names_its_member_unless_muted, open_monitored, close_all),
         cmocka_unit_test_setup_teardown(mute_ends_by_itself_and_is_a_note_if_it_does_not, open_monitored, close_all),
         cmocka_unit_test_setup_teardown(group_behind_an_open_transaction_says_so, open_monitored, close_all),
@@ -1275,7 +1235,6 @@ int main(void)
         cmocka_unit_test_setup_teardown(retries_of_a_group_that_has_never_existed_stay_a_warning, open_monitored,
                                         close_all),
         cmocka_unit_test_setup_teardown(check_names_the_groups_with_most_dead_letters, open_monitored, close_all),
-        cmocka_unit_test_teardown(drops_are_counted_before_finalizing_too, close_all),
         cmocka_unit_test_setup_teardown(topic_that_the_members_may_no_longer_read_is_a_warning, open_monitored,
                                         close_all),
         cmocka_unit_test_setup_teardown(share_group_whose_members_may_not_join_is_a_warning, open_monitored, close_all),

@@ -197,7 +197,7 @@ static void predict_kill_and_compare(uint64_t percent, bool fits)
     assert_int_equal(loss->without_room == 0, fits);
     assert_false(loss->loses_metadata_quorum);
     lose_node(LOST);
-    WRITE_UNTIL((replicas_on(LOST) == 0 || healing_lacks_room()) && !any_moves())
+    WRITE_UNTIL((replicas_on(LOST) == 0 && !any_moves()) || has_healed_what_fits())
     assert_true(abs((int)replicas_on(LOST) - (int)loss->without_room) <= (fits ? 0 : 3)); /* one for each survivor */
     for (unsigned id = 1; id < LOST; id++) {
         const struct plan_node *n = &loss->plan.nodes[id - 1];
@@ -289,64 +289,37 @@ static void full_nodes_leave_a_new_node_to_healing(void **state)
     assert_int_equal(replicas_on(substitute), REPLICAS_OF_NODE);
 }
 
-/* ---- before the upgrade is finalized ---- */
+/* ---- a replacement that began below cluster version 14, which stored no mark for a substitute ---- */
 
-static void begin_older_cluster(unsigned nodes)
+/* The slow copies outlast a plan. */
+static void a_substitute_stays_one_when_the_cluster_is_upgraded(void **state)
 {
     small_logs(seed);
     d.version_max = COPY_FILL_VERSION - 1;
-    start_nodes(nodes);
+    start_nodes(3);
     create_loaded_topic(PARTITIONS);
-}
-
-/* The slow copies outlast a plan. */
-static unsigned replace_node_of_full_older_cluster(void)
-{
-    begin_older_cluster(3);
-    d.version_max = 0;
-    for (unsigned id = 1; id <= d.n; id++) {
-        door_kill(&d, id);
-        door_start(&d, id);
-        door_run(&d, 5000);
-    }
-    admin = door_connect_admin(&d, 1);
-    assert_int_equal(metadata_fsm_version(metadata()), COPY_FILL_VERSION - 1);
     fill_to(93);
     set_topic_config("t", "retention.bytes", "-1");
     set_config("moves.concurrency", "1");
     set_config("copy.unthrottled.bytes", "1024");
     set_config("copy.max.bytes.per.second", "200000");
     lose_node(3);
-    return add_node(LOG_BYTES);
-}
+    unsigned substitute = add_node(LOG_BYTES);
+    change_node(3, METADATA_NODE_LEAVE); /* the upgrade registers it again, which ends its time as a missing node */
+    IDLE_UNTIL(replicas_on(3) < PARTITIONS)
 
-static void an_empty_node_replaces_a_dead_one_in_an_older_cluster(void **state)
-{
-    unsigned substitute = replace_node_of_full_older_cluster();
-
+    d.version_max = 0;
+    for (unsigned id = 1; id <= d.n; id++) {
+        if (id != 3) {
+            door_kill(&d, id);
+            door_start(&d, id);
+        }
+    }
+    door_run(&d, 15000);
+    assert_int_equal(metadata_fsm_version(metadata()), COPY_FILL_VERSION);
+    admin = door_connect_admin(&d, 1);
     IDLE_UNTIL(replicas_on(3) == 0 && !any_moves())
     assert_int_equal(replicas_on(substitute), PARTITIONS);
-}
-
-static void a_substitute_stays_one_when_the_upgrade_is_finalized(void **state)
-{
-    Cairn__Native__UpgradeClusterRequest m = CAIRN__NATIVE__UPGRADE_CLUSTER_REQUEST__INIT;
-
-    (void)replace_node_of_full_older_cluster();
-    IDLE_UNTIL(replicas_on(3) < PARTITIONS)
-    m.finalize = true;
-    assert_int_equal(access_call(admin, CALL_UPGRADE_CLUSTER, &m.base), 0);
-    IDLE_UNTIL(replicas_on(3) == 0 && !any_moves())
-}
-
-static void healing_stops_at_the_limit_in_an_older_cluster(void **state)
-{
-    begin_older_cluster(4);
-    fill_to(77);
-    load.phase = "healing";
-    lose_node(LOST);
-    WRITE_UNTIL(has_healed_what_fits())
-    assert_in_range(fullest_percent(), 80, ROOM_FIT_PERCENT + NOISE_PERCENT);
 }
 
 /* All its replicas are newer than those of the dead node, as those of a substitute are. */
@@ -679,9 +652,7 @@ int main(int argc, char **argv)
         SCENE(a_new_disk_gets_all_its_replicas_back),
         SCENE(an_empty_node_replaces_a_dead_one),
         SCENE(full_nodes_leave_a_new_node_to_healing),
-        SCENE(an_empty_node_replaces_a_dead_one_in_an_older_cluster),
-        SCENE(a_substitute_stays_one_when_the_upgrade_is_finalized),
-        SCENE(healing_stops_at_the_limit_in_an_older_cluster),
+        SCENE(a_substitute_stays_one_when_the_cluster_is_upgraded),
         SCENE(a_node_that_was_added_earlier_is_no_substitute_in_an_older_cluster),
         SCENE(a_compacted_replica_is_healed_only_with_room_for_its_passes),
         SCENE(the_passes_of_many_partitions_do_not_outrun_the_cleaner),

@@ -216,23 +216,6 @@ static void impossible_additions_are_refused(void **state)
     assert_int_equal(call_at(1, CALL_CREATE_PARTITIONS, &plain), 0);
 }
 
-static int setup_older_cluster(void **state)
-{
-    door_defaults(&d);
-    d.version_max = PARTITION_HOLD_VERSION - 1;
-    door_open(&d, 3);
-    assert_int_equal(door_create_topic(&d, "t", 1, 3, &topic), 0);
-    admin = door_connect_admin(&d, 1);
-    return 0;
-}
-
-static void an_older_cluster_refuses(void **state)
-{
-    expect_refusal(addition(2, NULL), ERR_VERSION, "--finalize");
-    release();
-    assert_int_equal(known_topic()->n_partitions, 1);
-}
-
 static void the_default_groups_are_the_readers_with_members(void **state)
 {
     Cairn__Native__AddHeldPartitionsRequest *m = addition(2, NULL);
@@ -530,7 +513,6 @@ int main(void)
     const struct CMUnitTest tests[] = {
         TEST(the_hold_ends_when_the_group_has_what_came_during_the_wait),
         TEST(impossible_additions_are_refused),
-        cmocka_unit_test_setup_teardown(an_older_cluster_refuses, setup_older_cluster, teardown),
         TEST(the_default_groups_are_the_readers_with_members),
         TEST(all_of_many_share_groups_are_awaited),
         TEST(a_share_group_without_members_is_found_by_its_queue),

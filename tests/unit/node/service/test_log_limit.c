@@ -12,11 +12,6 @@ static int setup_small(void **state)
     return 0;
 }
 
-static const struct extract_room *room_of_node(unsigned id)
-{
-    return &shard_partitions(shard_of_node(id, 0))->compactor.extract_room;
-}
-
 /* Otherwise the follower could never copy the extract that would free its log. The disk has plenty of room. */
 static void a_large_message_leaves_a_follower_the_room_for_an_extract(void **state)
 {
@@ -65,22 +60,6 @@ static void a_follower_takes_no_batch_into_the_room_that_is_kept_for_compaction(
     assert_int_equal(space_takes(g, last, &batch, 1), 0);
 }
 
-static void only_a_log_that_starts_above_its_limit_may_exceed_it(void **state)
-{
-    fill_to(70);
-    /* To the log, this looks like a large write that takes it past its limit. */
-    log_space_budget(shard_of_node(1, 0))->max_bytes = LOG_BYTES / 2;
-    door_run(&d, 1000);
-    assert_int_equal(shard_of_node(1, 0)->log_space, LOG_SPACE_FULL);
-    assert_false(room_of_node(1)->was_over_limit);
-
-    door_kill(&d, 1);
-    d.nodes[0].log_max_bytes = LOG_BYTES / 2;
-    door_start(&d, 1);
-    door_run(&d, 1000);
-    assert_true(room_of_node(1)->was_over_limit);
-}
-
 /* One node without room gets heal.after.ms, but not again under each leader of the metadata. */
 static void a_full_node_is_relieved_although_the_leader_keeps_changing(void **state)
 {
@@ -105,8 +84,6 @@ int main(void)
                                         teardown_backup),
         cmocka_unit_test_setup_teardown(a_follower_takes_no_batch_into_the_room_that_is_kept_for_compaction,
                                         setup_small, teardown_backup),
-        cmocka_unit_test_setup_teardown(only_a_log_that_starts_above_its_limit_may_exceed_it, setup_small,
-                                        teardown_backup),
         cmocka_unit_test_setup_teardown(a_full_node_is_relieved_although_the_leader_keeps_changing, setup_small,
                                         teardown_backup),
     };

@@ -791,33 +791,6 @@ static void the_pass_gets_the_whole_log_unless_another_topic_has_producers(void 
     assert_int_equal(count("8"), BATCHES + 1);
 }
 
-static int setup_old_version(void **state)
-{
-    door_defaults(&d);
-    d.version_max = RESTORE_ERASURES_VERSION - 1;
-    door_open(&d, 3);
-    assert_int_equal(door_create_topic(&d, "t", 1, 3, &topic), 0);
-    admin = door_connect_admin(&d, 1);
-    return 0;
-}
-
-static void an_older_cluster_version_warns_and_names_the_first_request(void **state)
-{
-    uint64_t before = begin();
-    char text[64];
-
-    (void)snprintf(text, sizeof text, "for request %" PRIu64 " (topic t,", erase("7"));
-    (void)erase("8");
-    restore(take_point());
-    assert_non_null(strstr(warning, text));
-    end_restore(RESTORE(CANCEL));
-
-    restore(before);
-    assert_non_null(strstr(warning, text));
-    assert_int_equal(count("7"), BATCHES);
-    assert_int_equal(ask_erase(CAIRN__NATIVE__ERASE_ACTION__ERASE_CONFIRM, "copy", "", 0), ERR_VERSION);
-}
-
 int main(int argc, char **argv)
 {
     const struct CMUnitTest tests[] = {
@@ -844,8 +817,6 @@ int main(int argc, char **argv)
         TEST(a_cancelled_restore_begins_a_round),
         cmocka_unit_test_setup_teardown(the_pass_gets_the_whole_log_unless_another_topic_has_producers,
                                         setup_small_logs, teardown_backup),
-        cmocka_unit_test_setup_teardown(an_older_cluster_version_warns_and_names_the_first_request, setup_old_version,
-                                        teardown_backup),
     };
 
     cmocka_set_test_filter(argc > 1 ? argv[1] : "*");

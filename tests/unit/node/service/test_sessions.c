@@ -235,13 +235,12 @@ static void play_round(void)
     }
 }
 
-static void start_cluster(uint64_t seed, uint32_t version_max)
+static void start_cluster(uint64_t seed)
 {
     n_sessions = victim = 0;
     sim_rng_init(&rng, seed);
     door_defaults(&d);
     d.seed = seed;
-    d.version_max = version_max;
     d.snapshots = (struct group_snapshot_limits){.min_bytes = 256, .state_percent = 1};
     door_open(&d, NODES);
     door_run(&d, 2000);
@@ -251,7 +250,7 @@ static void start_cluster(uint64_t seed, uint32_t version_max)
 static void sessions_follow_the_model(void **state)
 {
     for (uint64_t seed = 1; seed <= SEEDS; seed++) {
-        start_cluster(seed, 0);
+        start_cluster(seed);
         for (unsigned round = 0; round < ROUNDS; round++) {
             play_round();
             check_model();
@@ -260,20 +259,9 @@ static void sessions_follow_the_model(void **state)
     }
 }
 
-static void a_session_stays_on_its_node_until_the_upgrade_is_finalized(void **state)
-{
-    start_cluster(1, SHARED_SESSIONS_VERSION - 1);
-    struct session *session = open_session(2, users[1]);
-    assert_int_equal(session->only_node, 2);
-    assert_true(accepts(2, session));
-    assert_false(accepts(1, session));
-    log_out(2, session);
-    door_close(&d);
-}
-
 static void a_session_expires_on_every_node(void **state)
 {
-    start_cluster(1, 0);
+    start_cluster(1);
     const struct session *session = open_session(1, users[0]);
     for (int64_t late_ms = -60000; late_ms <= 60000; late_ms += 120000) {
         for (unsigned i = 0; i < NODES; i++) {
@@ -329,7 +317,6 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(sessions_follow_the_model),
-        cmocka_unit_test(a_session_stays_on_its_node_until_the_upgrade_is_finalized),
         cmocka_unit_test(a_session_expires_on_every_node),
         cmocka_unit_test(a_full_table_replaces_the_oldest_sessions),
     };

@@ -10,7 +10,6 @@
 
 #include "node/cluster/cluster.h"
 #include "node/fsm/cluster_features.h"
-#include "node/fsm/metadata/metadata_upgrade.h"
 #include "node/fsm/metadata/topic_config.h"
 #include "proto/native/cluster.pb-c.h"
 #include "tests/unit/node/fixture/access_calls.h"

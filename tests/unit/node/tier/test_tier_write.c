@@ -188,14 +188,6 @@ static void tiering_needs_a_bucket_and_keeps_it(void **state)
     assert_int_equal(try_config("bucket.url", ""), ERR_INVALID_CONFIG);
 }
 
-static void tiering_needs_cluster_version_8(void **state)
-{
-    d.version_max = 7;
-    open_cluster(1, 1, 1);
-    assert_int_equal(ALTER("remote.storage.enable", "true"), ERR_VERSION);
-    assert_int_equal(ALTER("remote.storage.enable", "false", "local.retention.ms", "-1"), 0);
-}
-
 static void tiering_and_compaction_exclude_each_other_for_ever(void **state)
 {
     static const char *const compact[] = {"cleanup.policy", "compact", NULL};
@@ -269,14 +261,6 @@ static void topics_inherit_tiering_and_the_backup_from_the_cluster(void **state)
     set_config("remote.storage.enable", "");
     assert_int_equal(partition_fsm_log_start(leader(0)->fsm), 0);
     assert_true(segments() > 0);
-}
-
-static void the_defaults_for_tiering_need_cluster_version_9(void **state)
-{
-    d.version_max = 8;
-    open_cluster(1, 1, 1);
-    assert_int_equal(try_config("remote.storage.enable", "true"), ERR_VERSION);
-    assert_int_equal(try_config("backup.enable", "false"), ERR_VERSION);
 }
 
 /* ---- uploads and retention --------------------------------------------------------------------------------------- */
@@ -583,11 +567,9 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         TEST(tiering_needs_a_bucket_and_keeps_it),
-        TEST(tiering_needs_cluster_version_8),
         TEST(tiering_and_compaction_exclude_each_other_for_ever),
         TEST(local_limits_must_fit_only_while_the_topic_is_tiered),
         TEST(topics_inherit_tiering_and_the_backup_from_the_cluster),
-        TEST(the_defaults_for_tiering_need_cluster_version_9),
         TEST(existing_records_leave_the_disks_and_survive_restarts),
         TEST(a_slow_topic_is_stored_without_tiny_objects),
         TEST(copy_lag_delays_uploads),

@@ -14,7 +14,6 @@ static const char order[] =
 
 struct outcome {
     bool matches;
-    bool extended;
     char error[ERRMSG_SIZE];   /* at once, or after the search */
     char warning[ERRMSG_SIZE]; /* the last one */
 };
@@ -30,7 +29,6 @@ static struct outcome run(const char *text, const char *json)
         const char *late;
 
         out.matches = field_filter_matches(f, &value, &seen);
-        out.extended = field_filter_is_extended(f);
         late = field_filter_late_error(f, seen);
         snprintf(out.error, sizeof out.error, "%s", late != NULL ? late : "");
         for (unsigned i = 0; i < FIELD_FILTER_CONDITIONS_MAX; i++) {
@@ -83,7 +81,6 @@ static void connectives_and_spellings(void **state)
 
     for (size_t i = 0; i < COUNT(yes); i++) {
         expect(yes[i], order, true);
-        assert_true(run(yes[i], order).extended);
     }
     for (size_t i = 0; i < COUNT(no); i++) {
         expect(no[i], order, false);

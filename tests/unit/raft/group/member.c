@@ -226,7 +226,7 @@ static void tell_nodes(struct timer *timer)
     struct member *m = container_of(timer, struct member, nodes);
     struct transport_life lives[MEMBER_NODES_MAX];
 
-    group_host_nodes(m->host, lives, transport_lives(m->transport, lives, MEMBER_NODES_MAX), true);
+    group_host_nodes(m->host, lives, transport_lives(m->transport, lives, MEMBER_NODES_MAX));
     env_timer_start(m->env, timer, TRANSPORT_SIGNAL_MS);
 }
 

@@ -245,8 +245,8 @@ static void flip_in_file(void *data, const char *name)
     free(bytes);
 }
 
-/* Damages the payload of value @value on the machine's disk, or repairs it (@again). */
-static void rot(struct scene *s, uint32_t node, uint64_t value, uint32_t size, bool again)
+/* Damages the payload of value @value on the machine's disk. */
+static void rot(struct scene *s, uint32_t node, uint64_t value, uint32_t size)
 {
     uint8_t needle[64];
     struct find f = {.machine = s->machines[node], .needle = needle, .size = sizeof(needle)};
@@ -254,23 +254,23 @@ static void rot(struct scene *s, uint32_t node, uint64_t value, uint32_t size, b
     assert_true(size >= sizeof(needle));
     memset(needle, (int)(value & 0xff), sizeof(needle));
     memcpy(needle, &value, sizeof(value));
-    needle[sizeof(needle) / 2] ^= again ? 1u << 3 : 0;
     assert_true(sim_node_list(s->machines[node], "/data", flip_in_file, &f));
     assert_true(f.flipped > 0);
 }
 
-static bool follower_failed(void *data)
+static uint64_t entries_repaired(const struct mgroup *mg)
 {
-    return ((struct mgroup *)data)->failed != 0;
+    struct group_host_stats stats;
+
+    group_host_stats(mg->member->host, &stats);
+    return stats.entries_repaired;
 }
 
-/* It does not return after a restart either, although the disk can be read again. A replica that failed once must be
- * replaced. */
-static void a_rotten_entry_met_while_running_stops_its_replica_only(void **state)
+static void a_rotten_entry_met_while_running_is_repaired(void **state)
 {
     struct scene *s = scene_new(7, 1);
     struct mgroup *mg;
-    struct mgroup *victim;
+    struct scene_act victim = {.value = 30};
     uint32_t behind;
 
     s->cache_bytes = 1; /* from the next start on */
@@ -287,19 +287,12 @@ static void a_rotten_entry_met_while_running_stops_its_replica_only(void **state
     while (!s->open[behind]) {
         assert_true(sim_world_step(s->world));
     }
-    if (s->refused[behind] == 0) {
-        rot(s, behind, 7, 500, false);
-        victim = &s->members[behind].groups[0];
-        assert_true(sim_world_run_until_true(s->world, follower_failed, victim, SCENE_LIMIT));
-        assert_int_equal(victim->failed, ERR_CORRUPT);
-        assert_true(victim->n < 30);
-        sim_world_run_for(s->world, SIM_S);
-        sim_node_kill(s->machines[behind], SIM_END_KILL);
-        rot(s, behind, 7, 500, true);
-        scene_start(s, behind);
-        sim_world_run_for(s->world, SIM_S);
-        assert_int_equal(s->refused[behind], ERR_CORRUPT);
-    }
+    assert_int_equal(s->refused[behind], 0);
+    rot(s, behind, 7, 500);
+    victim.mg = &s->members[behind].groups[0];
+    assert_true(sim_world_run_until_true(s->world, scene_has_everything, &victim, SCENE_LIMIT));
+    assert_int_equal(victim.mg->failed, 0);
+    assert_int_equal(entries_repaired(victim.mg), 1);
     mg = scene_leader(s, behind);
     scene_put(s, mg, 31, 100);
     scene_free(s);
@@ -317,7 +310,7 @@ static void a_rotten_entry_met_at_start_is_not_resumed(void **state)
     behind = mg->member->node == 1 ? 2 : 1;
     sim_world_run_for(s->world, SIM_S);
     sim_node_kill(s->machines[behind], SIM_END_KILL);
-    rot(s, behind, 7, 500, false);
+    rot(s, behind, 7, 500);
     scene_start(s, behind);
     sim_world_run_for(s->world, SIM_S);
     assert_int_equal(s->refused[behind], ERR_CORRUPT);
@@ -401,8 +394,9 @@ static void a_read_that_the_disk_fails_is_tried_again(void **state)
 static void a_place_that_stays_unreadable_counts_as_corrupt(void **state)
 {
     struct scene *s = scene_new(12, 1);
+    const struct mgroup *mg = read_with_a_bad_disk(s, 5 * SIM_S);
 
-    assert_int_equal(read_with_a_bad_disk(s, 5 * SIM_S)->failed, ERR_CORRUPT);
+    assert_true(entries_repaired(mg) > 0);
     scene_free(s);
 }
 
@@ -444,7 +438,7 @@ int main(void)
         cmocka_unit_test(another_leads_soon_after_a_death),
         cmocka_unit_test(a_new_leader_gives_its_followers_time_to_answer),
         cmocka_unit_test(heartbeats_of_many_groups_share_frames),
-        cmocka_unit_test(a_rotten_entry_met_while_running_stops_its_replica_only),
+        cmocka_unit_test(a_rotten_entry_met_while_running_is_repaired),
         cmocka_unit_test(a_rotten_entry_met_at_start_is_not_resumed),
         cmocka_unit_test(replicas_that_are_no_members_do_not_crowd_members_out),
         cmocka_unit_test(a_read_that_the_disk_fails_is_tried_again),

@@ -564,7 +564,7 @@ static void act_gap(struct env *env, void *data)
                                                .lives = true,
                                                .answered_ms = env_now_ms(env) - (i < gap->followers ? ago_ms : 0)};
         }
-        group_host_nodes(gap->mg->member->host, lives, SCENE_NODES - 1, true);
+        group_host_nodes(gap->mg->member->host, lives, SCENE_NODES - 1);
     }
     gap->confirmed = group_confirmed(gap->mg->g);
 }
