@@ -52,7 +52,7 @@ def newest_version():
 
 def oldest_version():
     """The cluster version to which this tree's nodes raise an older cluster."""
-    with open(os.path.join(os.path.dirname(__file__), "../../node/fsm/metadata/metadata_upgrade.h")) as header:
+    with open(os.path.join(os.path.dirname(__file__), "../../node/fsm/cluster_features.h")) as header:
         return int(re.search(r"#define METADATA_OLDEST_VERSION (\d+)", header.read())[1])
 
 

@@ -17,7 +17,6 @@ PRINT_TABLES = r"""
 #include <stdint.h>
 #include <stdio.h>
 #include "node/fsm/cluster_features.h"
-#include "node/fsm/metadata/metadata_upgrade.h"
 #include "node/fsm/once/once_rule.h"
 #include "node/fsm/schedule/schedule_rules.h"
 #include "proto/base/entry.h"
