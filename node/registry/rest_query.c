@@ -1,4 +1,5 @@
 /* The query parameters of a request. Each one has its effect, or the request is refused. */
+#include <openssl/crypto.h>
 #include <stddef.h>
 #include <stdlib.h>
 #include <string.h>
@@ -51,20 +52,13 @@ static const struct parameter parameters[] = {
     {"verbose", FLAG, AT(verbose)},
 };
 
-static int digit_of(char c)
-{
-    const char *digits = "0123456789abcdef";
-    const char *at = c == '\0' ? NULL : strchr(digits, c >= 'A' && c <= 'F' ? c + 32 : c);
-    return at == NULL ? -1 : (int)(at - digits);
-}
-
 bool rest_unescape(char *text, bool plus_is_blank)
 {
     char *to = text;
     for (const char *from = text; *from != '\0'; from++) {
         if (*from == '%') {
-            int high = digit_of(from[1]);
-            int low = high < 0 ? -1 : digit_of(from[2]);
+            int high = OPENSSL_hexchar2int((unsigned char)from[1]);
+            int low = high < 0 ? -1 : OPENSSL_hexchar2int((unsigned char)from[2]);
             if (low < 0 || high + low == 0) {
                 return false;
             }

@@ -46,16 +46,13 @@ void service_identity_set_client(struct service_identity *who, const char *id, s
 {
     size_t kept = size < QUOTA_CLIENT_SIZE ? size : QUOTA_CLIENT_SIZE - 1;
     uint8_t digest[SHA256_SIZE];
-    struct sha256 hash;
 
     memcpy(who->client_id, id, kept);
     who->client_id[kept] = '\0';
     if (kept == size) {
         return;
     }
-    sha256_init(&hash);
-    sha256_update(&hash, id, size);
-    sha256_final(&hash, digest);
+    sha256_of(id, size, digest);
     for (size_t i = 0; kept + 2 * i + 2 < sizeof who->client_id; i++) {
         snprintf(who->client_id + kept + 2 * i, 3, "%02x", digest[i]);
     }

@@ -1,4 +1,4 @@
-# Several libraries: state machines need no OpenSSL, and libcairn needs no JSON.
+# Several libraries: state machines need only the rules, and libcairn needs no JSON.
 cairn_room(cairn_access SOURCES access.c acl_text.c host.c role_list.c LIBS cairn_native_proto)
 cairn_room(cairn_sasl SOURCES sasl.c scram.c scram_exchange.c LIBS cairn_access OpenSSL::Crypto)
 if(NOT CAIRN_CLIENT_ONLY)

@@ -3,20 +3,13 @@
 #include <assert.h>
 #include <string.h>
 
-#include <openssl/sha.h>
-
 #include "proto/base/cursor.h"
-
-void object_hash(const uint8_t *bytes, size_t size, uint8_t out[SHA256_SIZE])
-{
-    SHA256(bytes, size, out); /* OpenSSL's is several times faster than proto/base/sha256.c */
-}
 
 bool object_has_hash(const uint8_t *bytes, size_t size, const uint8_t expected[SHA256_SIZE])
 {
     uint8_t hash[SHA256_SIZE];
 
-    object_hash(bytes, size, hash);
+    sha256_of(bytes, size, hash);
     return memcmp(hash, expected, SHA256_SIZE) == 0;
 }
 
@@ -27,7 +20,7 @@ int object_trailer_write(const struct cipher *cipher, uint8_t *footer, uint32_t 
     uint8_t bytes[OBJECT_TRAILER_SIZE];
     struct writer trailer;
 
-    object_hash(footer, footer_size, footer_sha256);
+    sha256_of(footer, footer_size, footer_sha256);
     writer_init(&trailer, bytes, sizeof bytes);
     writer_bytes(&trailer, footer_sha256, SHA256_SIZE);
     writer_u32(&trailer, footer_size);

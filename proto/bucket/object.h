@@ -28,7 +28,6 @@ enum block_kind {
     BLOCK_POINT = 5    /* a PointBody message (point.h) */
 };
 
-void object_hash(const uint8_t *bytes, size_t size, uint8_t out[SHA256_SIZE]);
 bool object_has_hash(const uint8_t *bytes, size_t size, const uint8_t expected[SHA256_SIZE]);
 
 /* Sign the @footer if @cipher is on, hash it into @footer_sha256, and write the trailer after it. Errors: ERR_NOMEM. */

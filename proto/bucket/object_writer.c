@@ -113,7 +113,7 @@ static int write_blocks(struct object_writer *w, const struct cipher *cipher, ui
         } else if (object_block_write(cipher, &w->entries[next], n, out, offset, block->tag) != 0) {
             return ERR_NOMEM;
         }
-        object_hash(out + offset, block->message.size, block->sha256);
+        sha256_of(out + offset, block->message.size, block->sha256);
         next += n;
     }
     return 0;

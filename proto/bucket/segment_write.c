@@ -111,7 +111,7 @@ static int write_blocks(struct draft *d, const struct segment_input *in, uint8_t
         if (object_block_write(in->cipher, batches, block->message.batches, object, offset, block->tag) != 0) {
             return ERR_NOMEM;
         }
-        object_hash(object + offset, block->message.size, block->sha256);
+        sha256_of(object + offset, block->message.size, block->sha256);
         batches += block->message.batches;
         offset += block->message.size;
     }

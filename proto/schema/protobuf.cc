@@ -24,6 +24,9 @@
 #include <string>
 #include <vector>
 
+extern "C" {
+#include "proto/base/base64.h"
+}
 #include "proto/schema/protobuf_check.h"
 #include "proto/schema/protobuf_compare.h"
 #include "proto/schema/protobuf_cost.h"
@@ -151,31 +154,14 @@ bool read_text(const char *text, size_t size, pb::FileDescriptorProto *out, Erro
     return parser.Parse(&tokenizer, out) && errors->text.empty();
 }
 
-int base64_digit(char c)
-{
-    const char *digits = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
-    const char *at = c == '\0' ? nullptr : std::strchr(digits, c);
-    return at == nullptr ? -1 : static_cast<int>(at - digits);
-}
-
 bool read_base64(const char *text, size_t size, pb::FileDescriptorProto *out)
 {
-    std::string bytes;
-    uint32_t word = 0;
-    unsigned bits = 0;
-    for (size_t i = 0; i < size && text[i] != '='; i++) {
-        int digit = base64_digit(text[i]);
-        if (digit < 0) {
-            return false;
-        }
-        word = word << 6 | static_cast<uint32_t>(digit);
-        bits += 6;
-        if (bits >= 8) {
-            bits -= 8;
-            bytes.push_back(static_cast<char>(word >> bits & 0xff));
-        }
-    }
-    return !bytes.empty() && out->ParseFromString(bytes);
+    std::string padded(text, std::find(text, text + size, '='));
+    padded.append((4 - padded.size() % 4) % 4, '=');
+    std::vector<uint8_t> bytes(padded.size());
+
+    return base64_decode(BASE64_PADDED, padded.data(), padded.size(), bytes.data(), bytes.size(), &size) && size > 0 &&
+           out->ParseFromArray(bytes.data(), static_cast<int>(size));
 }
 
 /* A file in an edition becomes its carrier (protobuf_editions.h). */

@@ -42,7 +42,7 @@ static void read_entries(const Cairn__Bucket__Footer *footer, const struct ciphe
 
 static void correct_footer_hash(uint8_t *object, struct object_ref *ref)
 {
-    object_hash(object + ref->footer_offset, ref->footer_size, ref->footer_sha256);
+    sha256_of(object + ref->footer_offset, ref->footer_size, ref->footer_sha256);
     memcpy(object + ref->footer_offset + ref->footer_size, ref->footer_sha256, SHA256_SIZE);
 }
 
@@ -51,7 +51,7 @@ static void read_point(Cairn__Bucket__Footer *footer, uint8_t *object, struct ob
     struct point *point;
 
     for (size_t i = 0; i < footer->n_blocks; i++) {
-        object_hash(object + footer->blocks[i]->offset, footer->blocks[i]->size, footer->blocks[i]->sha256.data);
+        sha256_of(object + footer->blocks[i]->offset, footer->blocks[i]->size, footer->blocks[i]->sha256.data);
     }
     if (cairn__bucket__footer__get_packed_size(footer) == ref->footer_size) {
         cairn__bucket__footer__pack(footer, object + ref->footer_offset);
@@ -76,14 +76,14 @@ static void read_segment(uint8_t *object, size_t size)
         segment_trailer_read(object + size - OBJECT_TRAILER_SIZE, size, &name, &ref) != 0) {
         return;
     }
-    object_hash(object + ref.footer_offset, ref.footer_size, ref.footer_sha256);
+    sha256_of(object + ref.footer_offset, ref.footer_size, ref.footer_sha256);
     if (segment_footer_read(&ref, object + ref.footer_offset, &footer) != 0) {
         return;
     }
     struct cipher cipher = cipher_of(footer->encryption, object + ref.footer_offset, ref.footer_size);
     for (size_t i = segment_block_find(footer, 0); i < footer->n_blocks; i++) {
         struct segment_block *block = &footer->blocks[i];
-        object_hash(object + block->offset, block->size, block->sha256);
+        sha256_of(object + block->offset, block->size, block->sha256);
         int rv = cipher_is_on(&cipher) ? segment_block_decrypt(block, &cipher, object + block->offset)
                                        : segment_block_check(block, object + block->offset);
         if (rv != 0) {

@@ -35,11 +35,8 @@ bool saved_login_path(const char *bootstrap, char path[PATH_MAX])
 {
     uint8_t digest[SHA256_SIZE];
     char name[2 * NAME_BYTES + 1];
-    struct sha256 hash;
 
-    sha256_init(&hash);
-    sha256_update(&hash, bootstrap, strlen(bootstrap));
-    sha256_final(&hash, digest);
+    sha256_of(bootstrap, strlen(bootstrap), digest);
     for (size_t i = 0; i < NAME_BYTES; i++) {
         (void)snprintf(name + 2 * i, sizeof name - 2 * i, "%02x", digest[i]);
     }

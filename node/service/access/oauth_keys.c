@@ -42,12 +42,9 @@ static void install(struct oauth_keys *k, const char *text, size_t size)
     char errmsg[ERRMSG_SIZE];
     char quoted[2 * ERRMSG_SIZE];
     uint8_t digest[SHA256_SIZE];
-    struct sha256 hash;
     struct jwks *set;
 
-    sha256_init(&hash);
-    sha256_update(&hash, text, size);
-    sha256_final(&hash, digest);
+    sha256_of(text, size, digest);
     if (k->error[0] == '\0' && memcmp(digest, k->digest, sizeof digest) == 0) {
         return;
     }

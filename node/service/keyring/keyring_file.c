@@ -231,7 +231,7 @@ static int install(struct keyring_file *k, char *text, char *errmsg)
     struct keyring_line *lines;
     size_t n;
 
-    object_hash((const uint8_t *)text, strlen(text), digest);
+    sha256_of((const uint8_t *)text, strlen(text), digest);
     if (memcmp(digest, k->digest, sizeof digest) == 0) {
         return 0;
     }

@@ -23,6 +23,11 @@ static void check(const char *text, size_t repeat, const char *expected)
         snprintf(&hex[2 * i], 3, "%02x", out[i]);
     }
     assert_string_equal(hex, expected);
+    if (repeat == 1) {
+        uint8_t at_once[SHA256_SIZE];
+        sha256_of(text, strlen(text), at_once);
+        assert_memory_equal(at_once, out, SHA256_SIZE);
+    }
 }
 
 /* FIPS 180-4's examples. */
