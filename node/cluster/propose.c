@@ -231,6 +231,15 @@ int call_try_local(struct cluster_call *call)
 
 /* ---- attempts ------------------------------------------------------------------------------------------------ */
 
+/* Other commands may need a version that the cluster has not reached. */
+static bool awaits_upgrade(const struct cluster_call *call)
+{
+    const struct metadata_replica_state *m = &call->cluster->metadata;
+
+    return call->proposal != NULL && call->proposal != &m->found_proposal && call->proposal != &m->upgrade_proposal &&
+           upgrade_is_pending(call->cluster);
+}
+
 static void attempt(struct cluster_call *call)
 {
     struct cluster *c = call->cluster;
@@ -239,6 +248,10 @@ static void attempt(struct cluster_call *call)
 
     if (!cluster_is_formed(c)) {
         call_wait_again(call, ERR_NOT_FORMED);
+        return;
+    }
+    if (awaits_upgrade(call)) {
+        call_wait_again(call, ERR_LEADER_NOT_READY);
         return;
     }
     if (c->metadata.leading) {
@@ -421,11 +434,12 @@ static void fail_later(struct cluster *c, void *owner, void *impl, bool is_barri
     cluster_wake(c);
 }
 
-static struct entry *pack(struct cluster *c, const Cairn__Command__MetadataCommand *command, const char *user)
+static struct entry *pack(const Cairn__Command__MetadataCommand *command, const char *user)
 {
     Cairn__Command__MetadataCommand copy = *command;
 
-    if (user != NULL && metadata_fsm_version(cluster_metadata(c)) >= ACCESS_VERSION) {
+    copy.version = MAX(copy.version, METADATA_OLDEST_VERSION); /* the rules of older ones serve only to replay logs */
+    if (user != NULL) {
         copy.user = (char *)(uintptr_t)user;
     }
     return metadata_command_entry(&copy);
@@ -433,7 +447,7 @@ static struct entry *pack(struct cluster *c, const Cairn__Command__MetadataComma
 
 void cluster_propose(struct cluster *c, Cairn__Command__MetadataCommand *command, struct cluster_proposal *p)
 {
-    struct entry *packed = c->closing ? NULL : pack(c, command, p->user);
+    struct entry *packed = c->closing ? NULL : pack(command, p->user);
     struct cluster_call *call;
 
     if (packed == NULL || packed->length > CLUSTER_COMMAND_MAX_BYTES) {

@@ -8,13 +8,11 @@ import pathlib
 import re
 import shutil
 import sys
-import urllib.parse
 import zlib
 
 HERE = pathlib.Path(__file__).resolve().parent
 TYPES = {".html": "text/html", ".css": "text/css", ".js": "text/javascript", ".json": "application/json",
          ".svg": "image/svg+xml", ".png": "image/png"}
-FORWARDS_TO = re.compile(r'<a id="moved" href="([^"]*)"')
 TOKEN = re.compile(r"""'(\\.|[^'\\])*'|"(\\.|[^"\\])*"|//.*|[\w$]+|[\s\S]""")
 REGEX = re.compile(r"//.*|/(\\.|\[(\\.|[^]\\])*]|[^/\\])+/\w*")
 TEMPLATE_TEXT = re.compile(r"(?s).(\\.|[^\\])*?(`|\$\{)")  # from ` or } to the next ` or ${
@@ -28,9 +26,7 @@ def row(path, data, folder):
     etag = hashlib.sha256(data).hexdigest()[:16]
     (folder / etag).write_bytes(packed)  # Named after its content, because ccache does not follow #embed.
     text = ' (const char *)(const unsigned char[]){\n#embed "%s/%s"\n     }' % (folder.name, etag)
-    moved = FORWARDS_TO.search(data.decode(errors="replace"))
-    location = '"%s"' % urllib.parse.urljoin(path, moved[1]) if moved else "NULL"
-    return '    {"%s", "%s", "\\"%s\\"", %s,%s,\n     %d, %d},\n' % (path, kind, etag, location, text, len(packed), len(data))
+    return '    {"%s", "%s", "\\"%s\\"",%s,\n     %d, %d},\n' % (path, kind, etag, text, len(packed), len(data))
 
 
 def shrink_script(source):

@@ -12,7 +12,7 @@
 #include "proto/bucket/object_name.h"
 
 #define OBJECT_VERSION 2           /* of encrypted objects */
-#define OBJECT_VERSION_PLAINTEXT 1 /* so that older programs still read the others */
+#define OBJECT_VERSION_PLAINTEXT 1 /* of objects that are not encrypted */
 #define OBJECT_MAGIC "CAIRNOBJ"
 #define OBJECT_TRAILER_SIZE 48
 #define OBJECT_SIZE_MAX (64u << 20)   /* so that no multipart upload is needed */
@@ -28,7 +28,6 @@ enum block_kind {
     BLOCK_POINT = 5    /* a PointBody message (point.h) */
 };
 
-void object_hash(const uint8_t *bytes, size_t size, uint8_t out[SHA256_SIZE]);
 bool object_has_hash(const uint8_t *bytes, size_t size, const uint8_t expected[SHA256_SIZE]);
 
 /* Sign the @footer if @cipher is on, hash it into @footer_sha256, and write the trailer after it. Errors: ERR_NOMEM. */

@@ -7,12 +7,13 @@ import hashlib
 import os
 import re
 import shutil
+import subprocess
 import time
 from collections import defaultdict
 from pathlib import Path
 from typing import NamedTuple
 
-import recorded_lines
+import interface
 import results
 from cairntest import check
 from release import HERE, ROOT, Build, Release
@@ -54,6 +55,12 @@ def parse(lines: list[str]) -> list[Entry]:
     return entries
 
 
+def follow_release_notes(source: Path, release: Release) -> None:
+    """Changes the exported tests as users have to change their scripts."""
+    command = ["git", "apply", "--allow-empty", f"--directory={source.relative_to(ROOT)}"]
+    subprocess.run([*command, release.folder / "tests.patch"], cwd=ROOT, check=True)
+
+
 def renumber(source: Path) -> None:
     """Makes the exported tests expect today's version numbers."""
     for form, files, definition, pattern in VERSIONS:
@@ -71,7 +78,7 @@ def renumber(source: Path) -> None:
 
 def hide_new_commands(source: Path, release: Release) -> None:
     """These tests try each command that the program or the API lists, but know only those of their release."""
-    lines = recorded_lines.read()[release.commit]["programs"]
+    lines = interface.read(release, "interface.txt")["programs"]
     names = sorted(line.removeprefix("command ") for line in lines if line.startswith("command "))
     path, loop = source / "tests/integration/command.py", 'for c in table["commands"] if '
     path.write_text(path.read_text().replace(loop, f'{loop}c["name"] in {names} and '))
@@ -135,10 +142,12 @@ def verify(release: Release, build: Build, pattern: str) -> None:
     entries = parse(release.lines("exceptions.txt"))
     source = ROOT / "build/previous" / release.commit
     folder = release.make(source, ["tests/integration/all"], "-DCAIRN_EXAMPLES=OFF")
+    follow_release_notes(source, release)
     renumber(source)
     hide_new_commands(source, release)
     exempt(source, entries)
     inputs = b"".join(path.read_bytes() for path in install(build, folder)) + repr((entries, pattern)).encode()
+    inputs += (release.folder / "tests.patch").read_bytes()
     state = hashlib.sha256(inputs).hexdigest()[:16]
     output = source / "results" / state
     used = output / "used"

@@ -73,11 +73,12 @@ def kafka_flags(u):
     u.run("topic create keyed --replicas 1 --partitions 1")
     u.run("produce keyed -k ann", stdin="a:1\n")
     u.run("produce keyed --fixed-key ann -K : --key-optional", stdin="b:2\n3\n")
-    u.run("produce keyed --key :", "--key is short for --key-delimiter", stdin="c:4\n")
+    u.run("produce keyed --key :", "did you mean --fixed-key KEY, or --key-delimiter", 2, stdin="x:0\n")
+    u.run("produce keyed --key-delimiter :", stdin="c:4\n")
     u.run("produce keyed -k d -o json", stdin='{"value":"5"}\n')
     check(u.run("consume keyed --format %k=%v,") == 'ann=a:1,b=2,ann=3,c=4,d={"value":"5"},', "the keys")
     u.run("topic delete keyed --purge")
-    u.run("topic create abbreviated --replicat 1 --con retention.ms=5 --validate-only", "could be created")
+    u.run("topic create abbreviated --replicat 1 --con retention.ms=5 --dry-run", "could be created")
     u.run("topic describe --topic orders other", "one topic at a time", 2)
     u.run("topic create x --partitons 3", "did you mean --partitions?", 2)
     u.run("topic list --boostrap-server x", "did you mean --bootstrap-server?", 2)
@@ -116,11 +117,12 @@ def typed_values(u):
     u.run(reset + "--to-datetime '2026-03-01 12:00:00'", "taken as UTC")
     u.run(reset + "--to-datetime 2026-03-01T12:00:00", "taken as UTC", TZ="CET-1")
     u.run(reset + "--by-duration PT1H")
-    u.run("consume orders --since 2026", "for the year, write 2026-01-01")
-    u.run("consume orders --since 600", "600 seconds ago")
+    u.run("consume orders --until 2026", "for the year, write 2026-01-01")
+    u.run("consume orders --until 600", "600 seconds ago")
+    u.run("consume orders --time 600", "write --time -600s", 2)
     u.run("topic list --timeout 30000", "30000 seconds")
     u.run("topic create w --once-by key --window 604800000", "needs a unit", 2)
-    u.run("topic create z --partitions 0 --replication 0 --validate-only", "could be created")
+    u.run("topic create z --partitions 0 --replication 0 --dry-run", "could be created")
     plan = json.loads(u.run("rebalance plan --json"))
     plan["moves"] = [{"topic": "orders", "partition": "1", "to": [1], "id": 1, "revision": 1}]
     (u.home / "plan.json").write_text(json.dumps(plan))
@@ -164,7 +166,7 @@ def delete_records(u):
     u.run("topic delete-records log --all --dry-run", "nothing was deleted")
     code, shown = u.at_terminal("topic delete-records log --all", "n")
     check(code == 1 and "up to 10 records" in shown and left() == ["01234", "01234"], f"after no: {shown}")
-    u.run("topic delete-records log --before-time 2020-03-01T13:00:01+0100")
+    u.run("topic delete-records log --time 2020-03-01T13:00:01+0100")
     u.run("topic delete-records log --partition 1 --before-offset 3")
     check(left() == ["1234", "34"], f"records left: {left()}")
     u.run("topic alter log --config cleanup.policy=compact")
@@ -184,13 +186,8 @@ def chosen_spellings(u):
     time = "--time 2020-03-01T12:00:01Z"
     check(u.run(f"topic consume timed {time}") == "1\n2\n", "consume --time")
     check(u.run("consume timed --time -1h") == "", "an age does not filter")
-    check(u.run("consume timed --time 90s") == "0\n1\n2\n", "--time no longer abbreviates --timeout")
-    for command in "dead discard timer --yes", "dead redrive timer", "topic delete-records timed --all":
-        for line in "{} --time 2h", "{} --time=2h", "{} --tim 2h", "{} --ti=2h", "--time 2h {}":
-            u.run(line.format(command), "write --time -2h", code=2)
-    u.run("dead discard timer --time 2", "write --time -2s", code=2)
-    u.run("topic delete-records timed --before-time 2020-01-01 --time 90s", "is short for --timeout")
-    u.run("topic delete-records timed --before-offset 0 --time 90s", "is short for --timeout")
+    for command in "consume timed", "dead discard timer --yes", "dead redrive timer", "topic delete-records timed":
+        u.run(command + " --time 2h", "write --time -2h", code=2)
     u.run("topic delete-records timed --all --timeo 90s --dry-run")
     for option, offset, executed in (time + " --no-dry-run", 1, True), ("--time -1h --yes", 3, False):
         reset = json.loads(u.run(f"group reset-offsets timer --topic timed {option} --json"))
@@ -294,8 +291,8 @@ def doubtful_input(u):
     u.run("user verifier", "first line is the password", stdin="# production\r\nsecret\r\n")
     u.run("user verifier", "quotes are part of the password", stdin='"secret"\n')
     u.run("topic create mixed")
-    u.run("produce mixed", "line 2 has a zero byte", stdin="a\r\nb\0\r\0\n")
-    u.run("topic delete-records mixed --before-time 20200101000000", "is not a time", 2)
+    u.run("produce mixed", "line 2 has a zero byte", 1, stdin="a\r\nb\0\r\0\n")
+    u.run("topic delete-records mixed --time 20200101000000", "is not a time", 2)
     (u.home / "short.json").write_text('{"type": "string", "maxLength": 2}')
     u.run("schema register short-value --file short.json", "detected the schema type JSON")
     (u.home / "sample.json").write_text('{"id": 7}')
@@ -390,7 +387,7 @@ def losses_through_configs(u):
         "topic alter heir -c cleanup.policy=compact": "cannot be counted",
         "topic alter heir -c retention.bytes=1": "of the oldest records",
         "topic alter heir -c once.partitioner=crc32": "moves keys",
-        "topic alter own -c retention.ms=1d -c no.such.key=1": "up to 3 records",  # no review, as from an older node
+        "topic alter own -c retention.ms=1d -c no.such.key=1": "cannot tell",
         "mirror alter m --copy-configs retention.ms": "cannot tell",
         "mirror alter m --local-configs retention.ms": "their own retention.ms at once",
     }.items():

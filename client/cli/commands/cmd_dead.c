@@ -36,7 +36,6 @@ static const struct arg args[] = {
     {"topic", 0, ARG_TEXT, offsetof(struct dead_args, topic), "NAME", "only those that came from this topic"},
     {"time", 0, ARG_TEXT, offsetof(struct dead_args, since), "TIME",
      "last failure at this time or later: 2026-03-01T12:00:00Z, or an age: -15m, -2h, -7d"},
-    {"since", 0, ARG_TEXT, offsetof(struct dead_args, since), "TIME", NULL},
     {"until", 0, ARG_TEXT, offsetof(struct dead_args, until), "TIME", "last failure before this time"},
     {"letter", 0, ARG_TEXT, offsetof(struct dead_args, letter), "P/OFFSET",
      "only this dead letter, as shown by dead list"},
@@ -192,11 +191,6 @@ static int go_through(struct cli *cli, struct search *s)
                               escaped(s->request.group));
             }
             return rv;
-        }
-        if (s->args.schema && !m->schema && (s->request.key.len > 0 || s->request.action == LIST || s->args.dry_run)) {
-            fprintf(stderr, "cairn: --schema needs release 0.3.0 on the node that answers. Until it is upgraded, "
-                            "use cairn consume --schema on the dead-letter topic\n");
-            rv = EXIT_FAILED;
         }
         if (m->undecoded > 0 && s->undecoded == 0) {
             snprintf(s->first_undecoded, sizeof s->first_undecoded, "%s", m->first_undecoded);
@@ -417,9 +411,6 @@ static int run(struct cli *cli, const struct command *command, int argc, char **
     s.request.group = (char *)(uintptr_t)group;
     s.request.max_value_bytes = command == &command_dead_describe ? VALUE_MAX_BYTES : 0;
     rv = parse_filter(command, &s);
-    if (rv == EXIT_OK && s.args.avro_bytes != NULL) {
-        rv = coded_nodes_take_avro_bytes(cli);
-    }
     if (rv == EXIT_OK && action == DISCARD && !s.args.dry_run) {
         rv = cli_confirm(cli, s.args.yes, "Discarded letters cannot be redriven. Discard all that match?");
     }
@@ -448,7 +439,6 @@ const struct command command_dead_describe = {
 
 const struct command command_dead_redrive = {
     .name = "dead redrive",
-    .time_limits_change = true,
     .summary = "Redeliver dead letters to their group",
     .operands = "GROUP",
     .examples = "  cairn dead redrive billing --reason timeout --dry-run\n  cairn dead redrive billing\n",
@@ -464,7 +454,6 @@ const struct command command_dead_redrive = {
 const struct command command_dead_discard = {
     .name = "dead discard",
     .dangerous = true,
-    .time_limits_change = true,
     .summary = "Discard dead letters without retrying them",
     .operands = "GROUP",
     .examples = "  cairn dead discard billing --until 7d --dry-run\n  cairn dead discard billing --key order-7 --yes\n",

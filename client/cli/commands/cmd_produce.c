@@ -456,8 +456,9 @@ static bool fd_send(struct produce *p, int fd, const char *name)
         }
     }
     if (result == LINES_ERROR) {
-        snprintf(p->error.text, sizeof p->error.text, "read %.100s after line %llu: %s", name,
-                 (unsigned long long)lines.count, lines.error);
+        snprintf(p->error.text, sizeof p->error.text, "read %.100s after line %llu: %.80s%s", name,
+                 (unsigned long long)lines.count, lines.error,
+                 lines.is_not_text && !p->json ? ", or use --input raw" : "");
         ok = false;
     }
     if (result == LINES_END && p->whole && lines.count == 0) {
@@ -623,17 +624,6 @@ static bool has_keys(const struct produce *p)
     return p->args->delimiter != NULL || p->args->fixed_key != NULL || p->json;
 }
 
-/* --key has been an abbreviation of --key-delimiter since the first release, but in other tools it sets the key. */
-static void warn_of_key(int operands, char **argv)
-{
-    for (int i = 1; i < operands; i++) {
-        if (strcmp(argv[i], "--key") == 0 || strncmp(argv[i], "--key=", strlen("--key=")) == 0) {
-            fprintf(stderr, "cairn: warning: --key is short for --key-delimiter; to set the key, write -k KEY\n");
-            return;
-        }
-    }
-}
-
 /* Finds out whether the lines are text or JSON, and how a key ends. Returns EXIT_OK, or EXIT_USAGE after it has printed
  * the error. */
 static int input_parse(struct produce *p, const struct command *command)
@@ -780,7 +770,6 @@ static int run_produce(struct cli *cli, const struct command *command, int argc,
         return cli_usage(command, "--include-erased needs --replay");
     }
     replay.included_erased = a.included_erased;
-    warn_of_key(operands, argv);
     a.input = a.replay ? "json" : a.input;
     if (a.topic == NULL && !a.replay) {
         return cli_usage(command, "--topic is missing: which topic?");
@@ -829,8 +818,8 @@ const struct command command_produce = {
         "Of a JSON record, the offset is ignored, and without --replay also topic and partition; a timestamp_ms that "
         "is missing or 0 means now. --replay keeps a timestamp of 0, and skips the same records as \"cairn mirror "
         "replay\". It holds back only those that are too large or whose key was erased, and warns of other doubtful "
-        "ones. Text may have a byte order mark and CRLF line endings, and may be UTF-16, which is converted to UTF-8. "
-        "Blank lines and comments (# or //) are skipped where they cannot be records: in JSON, or without the key "
+        "ones. Text must be UTF-8, and may have a byte order mark and CRLF line endings. Binary values need --input "
+        "raw. Blank lines and comments (# or //) are skipped where they cannot be records: in JSON, or without the key "
         "delimiter.",
     .args = produce_table,
     .run = run_produce,

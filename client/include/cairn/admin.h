@@ -65,7 +65,7 @@ struct cairn_partition_info {
     const uint32_t *replicas;
     size_t replica_count;
     uint32_t preferred_node;
-    /* What the leader said a moment ago. -1: it has not answered, or the node is too old to ask it. */
+    /* What the leader said a moment ago. -1: it has not answered. */
     int64_t log_start;      /* the first offset that can still be read */
     int64_t high_watermark; /* the offset after the last committed record */
     int64_t bytes;          /* of the records that are kept, as they are stored: each replica has as many */
@@ -171,7 +171,7 @@ struct cairn_upgrade_topic {
 struct cairn_upgrade_preview {
     uint32_t cluster_version;
     uint32_t cluster_version_possible;
-    bool known; /* false: records might be deleted, and some nodes are too old to count them */
+    bool known; /* always true */
     const struct cairn_upgrade_topic *topics;
     size_t topic_count;
 };
@@ -180,8 +180,7 @@ enum cairn_drain {
     CAIRN_DRAIN_TELL,  /* change nothing */
     CAIRN_DRAIN_BEGIN, /* the node gives all leaderships away, and gets none */
     CAIRN_DRAIN_END,   /* it may lead again */
-    /* Like CAIRN_DRAIN_BEGIN, but like CAIRN_DRAIN_TELL while a drain would not make the node safe to stop. Nodes before
-     * release 0.5.0 always begin. */
+    /* Like CAIRN_DRAIN_BEGIN, but like CAIRN_DRAIN_TELL while a drain would not make the node safe to stop. */
     CAIRN_DRAIN_BEGIN_IF_SAFE
 };
 
@@ -321,8 +320,7 @@ CAIRN_API int cairn_admin_check_topic_change(struct cairn_client *client, const 
 /* Also works while the metadata group has no leader. */
 CAIRN_API int cairn_admin_list_nodes(struct cairn_client *client, uint32_t timeout_ms, struct cairn_node_list **list,
                                      struct cairn_error *error);
-/* Begins the change, unless @dry_run is set or @list has obstacles. Errors: CAIRN_ERR_NOT_FOUND (no such node),
- * CAIRN_ERR_VERSION (an upgrade is not finalized). */
+/* Begins the change, unless @dry_run is set or @list has obstacles. Errors: CAIRN_ERR_NOT_FOUND (no such node). */
 CAIRN_API int cairn_admin_change_node(struct cairn_client *client, uint32_t node, enum cairn_node_change change,
                                       bool dry_run, uint32_t timeout_ms, struct cairn_node_list **list,
                                       struct cairn_error *error);
@@ -333,10 +331,11 @@ CAIRN_API int cairn_admin_drain_node(struct cairn_client *client, uint32_t node,
 /* Finishes an upgrade. Call this when all nodes run the newer program. The cluster then uses everything that the
  * newer program can do, and no node can go back to the older program. @version (may be NULL) becomes the cluster's
  * version. If that was the newest already, nothing changes. Errors: CAIRN_ERR_VERSION (a node still runs an older
- * program; the text names it), CAIRN_ERR_REFUSED (records would be deleted: see cairn_admin_preview_upgrade()). */
+ * program; the text names it), CAIRN_ERR_REFUSED (see cairn_admin_preview_upgrade()). */
 CAIRN_API int cairn_admin_finalize_upgrade(struct cairn_client *client, uint32_t timeout_ms, uint32_t *version,
                                            struct cairn_error *error);
-/* Tells which records would be deleted after cairn_admin_finalize_upgrade(), and changes nothing. */
+/* Tells the versions before and after cairn_admin_finalize_upgrade(), and changes nothing. Only nodes of release 0.8.0
+ * can list topics that would lose records, and then refuse to finalize. Later ones lose none by finalizing. */
 CAIRN_API int cairn_admin_preview_upgrade(struct cairn_client *client, uint32_t timeout_ms,
                                           struct cairn_upgrade_preview **preview, struct cairn_error *error);
 CAIRN_API void cairn_upgrade_preview_free(struct cairn_upgrade_preview *preview); /* NULL is allowed */

@@ -210,11 +210,6 @@ void fleet_replace_destroyed_disks(struct fleet *c)
     }
 }
 
-uint32_t fleet_older_version(const struct fleet *c)
-{
-    return METADATA_COMMAND_VERSION - 1 - fleet_choice(c, "older version", 2);
-}
-
 /* One node after the other becomes the newer program, and some go back. */
 static void change_program(struct fleet *c, struct fleet_node *n)
 {
@@ -368,7 +363,7 @@ void fleet_members_start(struct fleet *c)
     for (unsigned i = 0; i < c->n; i++) {
         c->nodes[i].older = c->workload.upgrades;
     }
-    oracle_older_programs(c->oracle, c->workload.upgrades ? fleet_older_version(c) : 0);
+    oracle_older_programs(c->oracle, c->workload.upgrades ? METADATA_OLDEST_VERSION : 0);
     sim_world_at(c->world, TICK_NS, tick, c);
 }
 

@@ -1,13 +1,16 @@
 /* Text files as Windows and editors save them. */
+#include <assert.h>
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
 #include <stdint.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include <cmocka.h>
 
+#include "proto/base/properties.h"
 #include "proto/base/text.h"
 
 #define BYTES(text) text, sizeof(text) - 1
@@ -31,26 +34,26 @@ static void assert_refused(const char *bytes, size_t size, const char *cause)
     assert_non_null(strstr(errmsg, cause));
 }
 
-static void encodings_and_line_endings_give_the_same_text(void **state)
+static void byte_order_marks_and_line_endings_give_the_same_text(void **state)
 {
     (void)state;
     assert_decodes(BYTES(""), "");
     assert_decodes(BYTES("x\r\ny\rz\n"), "x\ny\nz\n");
     assert_decodes(BYTES(TEXT_BOM "x\n" TEXT_BOM "y"), "x\ny");
-    assert_decodes(BYTES("\xff\xfex\0\r\0\n\0\xe9\0\xac\x20"), "x\n\xc3\xa9\xe2\x82\xac");
-    assert_decodes(BYTES("\xfe\xff\0x\xd8\x3d\xde\x00"), "x\xf0\x9f\x98\x80");
-    assert_decodes(BYTES("x\0y\0"), "xy");
-    assert_decodes(BYTES("\0x\0y"), "xy");
-    assert_decodes(BYTES("x\xe9"), "x\xe9");
+    assert_decodes(BYTES("é€😀"), "é€😀");
 }
 
 static void other_files_are_refused_with_the_cause(void **state)
 {
     (void)state;
-    assert_refused(BYTES("\xff\xfe\0\0x\0\0\0"), "UTF-32");
-    assert_refused(BYTES("\xff\xfex\0y"), "not valid UTF-16");
-    assert_refused(BYTES("\xff\xfe\x3d\xd8x\0"), "not valid UTF-16");
-    assert_refused(BYTES("xyz\0"), "zero byte");
+    assert_refused(BYTES("\xff\xfe\0\0x\0\0\0"), "line 1 has a zero byte"); /* UTF-32 */
+    assert_refused(BYTES("\xff\xfex\0"), "line 1 has a zero byte");         /* UTF-16 */
+    assert_refused(BYTES("\xfe\xff\x4e\x2d"), "line 1 is not valid UTF-8");
+    assert_refused(BYTES("x\0y\0"), "line 1 has a zero byte"); /* without a byte order mark */
+    assert_refused(BYTES("\0x\0y"), "line 1 has a zero byte");
+    assert_refused(BYTES("\x2d\x4e\n\0"), "line 2 has a zero byte");
+    assert_refused(BYTES("é\r\n\nx\xe9\ny"), "line 3 is not valid UTF-8"); /* Latin-1 */
+    assert_refused(BYTES("x\xe2\x82"), "line 1 is not valid UTF-8");
 }
 
 static void an_endless_file_is_refused(void **state)
@@ -77,13 +80,45 @@ static void quotes_and_comments(void **state)
     assert_string_equal(text_unquote(unmatched), "\"x'");
 }
 
+/* @expected NULL: the file is refused. */
+static void assert_property(const char *value, const char *expected)
+{
+    char errmsg[ERRMSG_SIZE];
+    char path[64];
+    struct properties properties;
+    FILE *file = tmpfile();
+
+    assert(file != NULL);
+    assert_true(fprintf(file, "k=%s\n", value) > 0);
+    assert_int_equal(fflush(file), 0);
+    (void)snprintf(path, sizeof path, "/proc/self/fd/%d", fileno(file));
+    assert_int_equal(properties_read(path, &properties, errmsg), expected != NULL ? 0 : ERR_MALFORMED);
+    if (expected != NULL) {
+        assert_string_equal(properties_take(&properties, "k"), expected);
+    }
+    properties_close(&properties);
+    assert_int_equal(fclose(file), 0);
+}
+
+static void properties_are_utf8_with_escapes(void **state)
+{
+    (void)state;
+    assert_property("é\\u0041\\u00e9\\u20AC\\ud83d\\ude00", "éAé€😀");
+    assert_property("\xe9", NULL);
+    assert_property("\\ud83dx", NULL);
+    assert_property("\\ude00", NULL);
+    assert_property("\\u0000", NULL);
+    assert_property("\\u12", NULL);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(encodings_and_line_endings_give_the_same_text),
+        cmocka_unit_test(byte_order_marks_and_line_endings_give_the_same_text),
         cmocka_unit_test(other_files_are_refused_with_the_cause),
         cmocka_unit_test(an_endless_file_is_refused),
         cmocka_unit_test(quotes_and_comments),
+        cmocka_unit_test(properties_are_utf8_with_escapes),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
