@@ -1,7 +1,9 @@
 find_package(Python3 REQUIRED COMPONENTS Interpreter)
 
 # libFuzzer needs no coverage of test code.
-set_directory_properties(PROPERTIES COMPILE_OPTIONS "")
+get_directory_property(options COMPILE_OPTIONS)
+list(REMOVE_ITEM options -fsanitize=fuzzer-no-link)
+set_directory_properties(PROPERTIES COMPILE_OPTIONS "${options}")
 
 # Each test program contains most of the product, and hashing it for a build id takes a fifth of the link.
 add_link_options(LINKER:--build-id=none)
