@@ -98,7 +98,8 @@ static int read_keys(struct erasure *e)
                                             : text_read_file(e->args.file, FILE_MAX_BYTES, &e->file_text, errmsg);
 
     if (rv != 0) {
-        return cli_usage(e->cli->command, "--keys-file %s: %s", e->args.file, errmsg);
+        return cli_usage(e->cli->command, "--keys-file %s: %s%s", e->args.file, errmsg,
+                         rv == ERR_MALFORMED ? ". If the keys themselves are not UTF-8, use --key-format hex" : "");
     }
     for (char *rest = e->file_text; rest != NULL && rv == EXIT_OK;) {
         char *line = text_trim(strsep(&rest, "\n"));
