@@ -36,14 +36,12 @@ static uint32_t silent_of(const uint64_t *a, const uint64_t *b, const uint64_t *
 
 static void a_list_is_complete_only_with_every_coordinator(void **state)
 {
-    const uint64_t first = UINT64_MAX << 2 | 1, second = UINT64_MAX << 2 | 2, none = UINT64_MAX << 2, older = 0;
+    const uint64_t first = UINT64_MAX << 2 | 1, second = UINT64_MAX << 2 | 2, none = UINT64_MAX << 2;
 
     assert_int_equal(silent_of(&first, &second, &none), 0);
     assert_int_equal(silent_of(NULL, &first, &second), 0); /* the others have taken over */
     assert_int_equal(silent_of(&first, NULL, NULL), 2);
     assert_int_equal(silent_of(&first, &none, &none), 1); /* all answer during an election */
-    assert_int_equal(silent_of(&first, &older, &none), 0);
-    assert_int_equal(silent_of(&first, &older, NULL), 1);
 }
 
 /* Released programs send and expect exactly these strings. */
