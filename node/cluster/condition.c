@@ -10,9 +10,9 @@
 #include "raft/transport/quality.h"
 
 #define DISK_SLOW_FACTOR 4
-#define STALLS_REPEATED 3            /* so many stalls of a disk are reported, ... */
-#define STALLS_APART_MS 60000        /* ... if each ends within this time after the one before, ... */
-#define STALLS_SHOWN_MS 25000        /* ... until this long after the last one */
+#define STALLS_REPEATED 3     /* so many stalls of a disk are reported, ... */
+#define STALLS_APART_MS 60000 /* ... if each ends within this time after the one before, ... */
+#define STALLS_SHOWN_MS 25000 /* ... until this long after the last one */
 
 /* A link has two ends. The fault is taken to be at the end that has it with most of its peers, which needs two peers. A
  * second stall shows that a new connection has not helped. The fault can also keep a closed connection from coming

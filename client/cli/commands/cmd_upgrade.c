@@ -78,7 +78,8 @@ static int finalize(struct cli *cli, const struct upgrade_args *args)
     cairn_upgrade_preview_free(preview);
     cli_answered(cli);
     if (!args->dry_run && version < possible) {
-        int rv = cli_confirm_if_wanted(cli, args->yes, "Give up downgrading, and finalize the upgrade of", cli->cluster);
+        int rv =
+            cli_confirm_if_wanted(cli, args->yes, "Give up downgrading, and finalize the upgrade of", cli->cluster);
 
         if (rv != EXIT_OK) {
             return rv;

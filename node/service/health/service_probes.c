@@ -10,10 +10,10 @@
 #include "node/service/task/peer.h"
 #include "proto/native/merge.h"
 
-#define REPORT_ROUNDS_MAX 3      /* an older report is dropped */
-#define FIRST_REPORT_MS 30000    /* a peer that has run for so long without a report does not take part */
-#define PAUSE_ROUNDS 5           /* of service_probes_pause() */
-#define STARVED_ROUNDS 5         /* a lack of file descriptors explains failed probes for so long */
+#define REPORT_ROUNDS_MAX 3   /* an older report is dropped */
+#define FIRST_REPORT_MS 30000 /* a peer that has run for so long without a report does not take part */
+#define PAUSE_ROUNDS 5        /* of service_probes_pause() */
+#define STARVED_ROUNDS 5      /* a lack of file descriptors explains failed probes for so long */
 
 typedef Cairn__Native__ListenerReport Report;
 typedef Cairn__Native__ProbedListener Listener;
