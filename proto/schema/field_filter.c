@@ -96,12 +96,6 @@ bool field_filter_warning(const struct field_filter *f, uint64_t seen, unsigned 
                  excerpt(c->field, field), excerpt(c->value, value));
         return true;
     }
-    for (size_t k = 0; k < f->n_clauses; k++) {
-        if (f->clauses[k].literal == c) {
-            snprintf(text, ERRMSG_SIZE, "%s", f->clauses[k].error);
-            return true;
-        }
-    }
     if (c->doubtful) {
         snprintf(text, ERRMSG_SIZE,
                  "no record that was checked has \"%s\" in the field \"%s\". If you did not mean one value, write "
@@ -116,14 +110,4 @@ bool field_filter_warning(const struct field_filter *f, uint64_t seen, unsigned 
     }
     snprintf(text, ERRMSG_SIZE, "no record that was checked has the field \"%s\"", excerpt(c->field, field));
     return true;
-}
-
-const char *field_filter_late_error(const struct field_filter *f, uint64_t seen)
-{
-    for (size_t i = 0; i < f->n_clauses; i++) {
-        if (f->clauses[i].root == NULL && (seen & f->clauses[i].bits) == 0) {
-            return f->clauses[i].error;
-        }
-    }
-    return NULL;
 }

@@ -1,8 +1,6 @@
 /* Filters on the fields of JSON values, such as: amount>100 and (status=PAID or $.items[*].sku=~^A)
  *
- * Releases before 0.3.0 took a filter for one dotted path, an operator, and the rest of the text as the value. That
- * *literal reading* still decides for a record that has exactly this field and value, and it is the only reading of
- * some filters that cannot be parsed. deploy/site/reference/formats.md describes the syntax.
+ * deploy/site/reference/formats.md describes the syntax.
  *
  * Pure; any thread. The time of a match is linear in the size of the value. */
 #ifndef CAIRN_SCHEMA_FIELD_FILTER_H
@@ -46,13 +44,11 @@ struct field_value {
     bool is_not_json;     /* ... and this is why */
 };
 
-/* Adds to *@seen, which begins as 0, what the next two functions need. The masks of several runs are merged with |. */
+/* Adds to *@seen, which begins as 0, what the next function needs. The masks of several runs are merged with |. */
 bool field_filter_matches(const struct field_filter *f, struct field_value *value, uint64_t *seen);
 /* Whether condition @i, below FIELD_FILTER_CONDITIONS_MAX, looks like a mistake: no value had its field, for example.
  * @text has ERRMSG_SIZE bytes. */
 bool field_filter_warning(const struct field_filter *f, uint64_t seen, unsigned i, char *text);
-/* The syntax error of a filter that has only its literal reading, if that has not matched either. Otherwise NULL. */
-const char *field_filter_late_error(const struct field_filter *f, uint64_t seen);
 
 /* Whether @json is a string with these bytes. */
 bool field_value_is_string(const char *json, size_t size, const void *wanted, size_t wanted_size);

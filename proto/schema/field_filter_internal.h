@@ -28,7 +28,6 @@ struct filter_step {
 struct filter_condition {
     const char *field; /* the path as it was written */
     struct filter_step *path;
-    struct filter_step *dotted; /* @field split at its dots, if that differs from @path. It is tried first */
     enum filter_op op;
     const char *value;
     bool doubtful; /* the value has no quotes, and looks like several values or conditions */
@@ -50,11 +49,8 @@ struct filter_node {
 
 /* One of the texts. */
 struct filter_clause {
-    struct filter_node *root;         /* NULL: it has only its literal reading */
-    struct filter_condition *literal; /* NULL: there is none, or it is the same as @root */
-    bool literal_has_own_path;        /* so it decides for every value that has this field */
-    uint64_t bits;                    /* of its conditions */
-    char error[ERRMSG_SIZE];          /* why there is no @root */
+    struct filter_node *root;
+    uint64_t bits; /* of its conditions */
 };
 
 struct field_filter {

@@ -327,11 +327,8 @@ static bool has_value_prefix(const struct filter_step *path, const struct field_
 
 static unsigned test_condition(const struct filter_condition *c, struct field_value *v)
 {
-    unsigned result = c->dotted != NULL ? test_path(c, c->dotted, v) : 0;
+    unsigned result = test_path(c, c->path, v);
 
-    if (result == 0) {
-        result = test_path(c, c->path, v);
-    }
     if (result == 0 && has_value_prefix(c->path, v)) {
         result = test_path(c, c->path->next, v);
     }
@@ -366,19 +363,6 @@ static bool test_node(const struct filter_node *node, uint64_t bits, struct fiel
     return node->kind == FILTER_OR ? left || right : left && right;
 }
 
-static bool test_clause(const struct filter_clause *clause, struct field_value *v, uint64_t *seen)
-{
-    unsigned result = clause->literal != NULL ? test_path(clause->literal, clause->literal->path, v) : 0;
-
-    if ((result & (clause->root != NULL ? EQUAL : HOLDS)) != 0 ||
-        (result != 0 && clause->root != NULL && clause->literal_has_own_path)) {
-        *seen |= clause->bits;
-        return (result & HOLDS) != 0;
-    }
-    v->lacks_field |= clause->root == NULL && result == 0;
-    return clause->root != NULL && test_node(clause->root, clause->bits, v, seen);
-}
-
 /* A quick test: it does not look inside objects and arrays, except that their brackets must be closed. */
 static bool is_json(const char *text, size_t size)
 {
@@ -404,7 +388,7 @@ bool field_filter_matches(const struct field_filter *f, struct field_value *valu
     value->lacks_field = false;
     for (const struct filter_clause *c = f->clauses; c < f->clauses + f->n_clauses; c++) {
         if (matches || (*seen & c->bits) != c->bits) {
-            matches &= test_clause(c, value, seen);
+            matches &= test_node(c->root, c->bits, value, seen);
         }
     }
     value->is_not_json = (value->lacks_field || f->has_negation) && !is_json(value->json, value->size);

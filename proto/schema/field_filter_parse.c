@@ -16,7 +16,6 @@
 #include "proto/schema/field_filter_internal.h"
 
 #define SPACES " \t\r\n"
-#define LITERAL_SIGNS "=!<>"
 
 struct parser {
     struct field_filter *filter;
@@ -25,10 +24,7 @@ struct parser {
     unsigned depth;  /* of terms */
     unsigned groups; /* open parentheses */
     unsigned conditions;
-    const char *first_path_end; /* if the text begins with a path */
-    bool is_literal;            /* the text is one condition, which means what its literal reading does */
-    const char *cause;          /* of the error at @at */
-    bool final;                 /* the literal reading cannot make up for this error */
+    const char *cause; /* of the error at @at */
     bool out_of_memory;
 };
 
@@ -49,12 +45,6 @@ static bool fail(struct parser *p, const char *at, const char *cause)
     p->at = at;
     p->cause = cause;
     return false;
-}
-
-static bool fail_finally(struct parser *p, const char *at, const char *cause)
-{
-    p->final = true;
-    return fail(p, at, cause);
 }
 
 static void *allocate(struct parser *p, size_t size)
@@ -240,34 +230,10 @@ static bool take_step(struct parser *p, struct filter_step *step)
     return step->name != NULL;
 }
 
-static bool split_at_dots(struct parser *p, const char *field, struct filter_step **path)
-{
-    while (*field != '\0') {
-        const char *end = field + strcspn(field, ".");
-
-        *path = allocate(p, sizeof **path);
-        if (*path == NULL) {
-            return false;
-        }
-        (*path)->name = copy(p, field, end);
-        path = &(*path)->next;
-        field = end + (*end == '.');
-    }
-    return !p->out_of_memory;
-}
-
-static bool is_same_path(const struct filter_step *a, const struct filter_step *dotted)
-{
-    for (; a != NULL && dotted != NULL && a->name != NULL && strcmp(a->name, dotted->name) == 0; a = a->next) {
-        dotted = dotted->next;
-    }
-    return a == NULL && dotted == NULL;
-}
-
 static bool take_path(struct parser *p, struct filter_condition *c)
 {
     const char *begin = p->at;
-    bool has_root = *begin == '$' && (begin[1] == '\0' || is_one_of(begin[1], SPACES LITERAL_SIGNS "~.["));
+    bool has_root = *begin == '$' && (begin[1] == '\0' || is_one_of(begin[1], SPACES "=!<>~.["));
     struct filter_step **last = &c->path;
     unsigned wildcards = 0;
 
@@ -284,12 +250,7 @@ static bool take_path(struct parser *p, struct filter_condition *c)
         return fail(p, begin, "a path may have at most 8 wildcards");
     }
     c->field = copy(p, begin, p->at);
-    if (c->field == NULL || !split_at_dots(p, c->field, &c->dotted)) {
-        return false;
-    }
-    c->dotted = is_same_path(c->path, c->dotted) ? NULL : c->dotted;
-    p->first_path_end = begin == p->text ? p->at : p->first_path_end;
-    return true;
+    return c->field != NULL;
 }
 
 /* ---- values ---- */
@@ -307,6 +268,13 @@ static const char *after_negations(const char *at)
         at = after_spaces(keyword(at, "not"));
     }
     return at;
+}
+
+static bool is_path(struct field_filter *f, const char *text)
+{
+    struct parser p = {.filter = f, .text = text, .at = text};
+
+    return take_path(&p, &(struct filter_condition){0}) && *p.at == '\0';
 }
 
 /* Whether the text after a connective is one word, and records have a field of this name. Notes new words. */
@@ -329,6 +297,8 @@ static bool names_field(struct parser *p, const char *at)
     path = f->n_words < FIELD_FILTER_WORDS_MAX ? copy(p, word - 1, word + size) : NULL;
     if (path != NULL) {
         path[0] = '.';
+    }
+    if (path != NULL && is_path(f, path)) {
         f->words[f->n_words++] = path;
     }
     return false;
@@ -459,7 +429,7 @@ static bool count_condition(struct parser *p, struct filter_condition *c)
     struct field_filter *f = p->filter;
 
     if (f->n_conditions == FIELD_FILTER_CONDITIONS_MAX) {
-        return fail_finally(p, p->at, "a search may have at most 63 conditions on fields");
+        return fail(p, p->at, "a search may have at most 63 conditions on fields");
     }
     c->text = p->text;
     c->bit = 1ull << f->n_conditions;
@@ -471,38 +441,31 @@ static bool take_comparison(struct parser *p, struct filter_condition *c)
 {
     const char *sign = p->at;
     const char *rest = find_operator(sign, &c->op);
-    bool may_be_literal = p->first_path_end == sign && c->dotted == NULL;
+    bool is_first = p->depth == 1 && p->conditions == 1;
 
     if (rest == NULL) {
-        p->is_literal = may_be_literal && *sign == '\0';
-        if (c->dotted == NULL && strpbrk(c->field, SPACES) != NULL) {
+        if (strpbrk(c->field, "\"'[") == NULL && strpbrk(c->field, SPACES) != NULL) {
             return fail(p, after_spaces(sign - strlen(strpbrk(c->field, SPACES))),
                         "expected =, !=, <, <=, >, >=, =~, !~, \"and\" or \"or\"");
         }
         return true;
     }
-    may_be_literal &=
-        !is_regex(c->op) && is_one_of(*sign, LITERAL_SIGNS) && rest - sign == (*sign != '=' && sign[1] == '=' ? 2 : 1);
     p->at = rest;
-    if (p->first_path_end == sign && *after_spaces(rest) == '\0' && !is_regex(c->op) && c->op < FILTER_LESS &&
-        rest - sign == (c->op == FILTER_EQUAL ? 1 : 2)) { /* the empty string, or only spaces */
-        c->value = rest;
-        p->at = after_spaces(rest);
-        p->is_literal = may_be_literal;
+    if (is_first && (strcmp(sign, "=") == 0 || strcmp(sign, "!=") == 0)) {
+        c->value = "";
         return true;
     }
     if (!take_value(p, c)) {
         return false;
     }
-    if (may_be_literal && !is_one_of(*rest, SPACES "\"'") && *after_spaces(p->at) == '\0') {
-        c->doubtful |= *p->at != '\0';
-        c->value = rest; /* with any spaces at its end */
-        p->is_literal = true;
+    if (is_first && !is_regex(c->op) && !is_one_of(*rest, SPACES "\"'") && *p->at != '\0' &&
+        *after_spaces(p->at) == '\0') {
+        return fail(p, p->at, "the value ends with a space; remove it, or put the value in quotes");
     }
     p->filter->n_regexes += is_regex(c->op);
     if (is_regex(c->op) &&
         (p->filter->n_regexes > FIELD_FILTER_REGEXES_MAX || strlen(c->value) > FIELD_FILTER_REGEX_MAX_BYTES)) {
-        return fail_finally(p, c->value_at, "a search may have at most 8 regular expressions, of 512 bytes each");
+        return fail(p, c->value_at, "a search may have at most 8 regular expressions, of 512 bytes each");
     }
     return true;
 }
@@ -545,7 +508,7 @@ static struct filter_node *take_term(struct parser *p)
     struct filter_node *node;
 
     if (++p->depth > FIELD_FILTER_DEPTH_MAX) {
-        fail_finally(p, begin, "the conditions are nested too deeply");
+        fail(p, begin, "the conditions are nested too deeply");
         return NULL;
     }
     if (negated != NULL) {
@@ -588,42 +551,7 @@ static struct filter_node *take_list(struct parser *p, enum filter_kind kind)
 
 /* ---- filters ---- */
 
-/* NULL: the earlier releases refused the text. */
-static struct filter_condition *read_literally(struct parser *p)
-{
-    const char *sign = p->text + strcspn(p->text, LITERAL_SIGNS);
-    bool has_equal = *sign != '\0' && *sign != '=' && sign[1] == '=';
-    struct filter_condition *c;
-
-    if (sign == p->text || sign[-1] == ' ' || (*sign == '!' && !has_equal) || has_prefix(sign, "==")) {
-        return NULL;
-    }
-    c = allocate(p, sizeof *c);
-    if (c == NULL) {
-        return NULL;
-    }
-    c->field = copy(p, p->text, sign);
-    c->value = sign + (*sign != '\0') + has_equal;
-    for (size_t i = 0; i < sizeof operators / sizeof operators[0]; i++) {
-        if (strlen(operators[i].text) == (size_t)(c->value - sign) && has_prefix(sign, operators[i].text)) {
-            c->op = operators[i].op;
-        }
-    }
-    return c->field != NULL && split_at_dots(p, c->field, &c->path) ? c : NULL;
-}
-
-/* Whether a text that cannot be parsed may still be searched for, as in mood=:) or name='tis. It must be a test that
- * matches nothing if the text was a mistake. */
-static bool may_stay_literal(const struct parser *p, const struct filter_condition *literal)
-{
-    if (literal == NULL || p->final || p->conditions > 1 || has_prefix(p->text, "$.") ||
-        (*p->text == '(' && strchr(literal->field, ')') == NULL)) {
-        return false;
-    }
-    return literal->op == FILTER_EXISTS || literal->op == FILTER_EQUAL || literal->value[0] == '\0';
-}
-
-static int parse_clause(struct field_filter *f, const char *text, struct filter_clause *clause)
+static int parse_clause(struct field_filter *f, const char *text, struct filter_clause *clause, char *errmsg)
 {
     struct parser p = {.filter = f, .text = text, .at = text};
     const unsigned first = f->n_conditions;
@@ -634,18 +562,13 @@ static int parse_clause(struct field_filter *f, const char *text, struct filter_
         p.cause = *p.at == ')' ? "this \")\" closes nothing" : "expected an operator, \"and\" or \"or\"";
         clause->root = NULL;
     }
-    clause->literal = clause->root != NULL && p.is_literal ? NULL : read_literally(&p);
     if (p.out_of_memory) {
         return ERR_NOMEM;
     }
     if (clause->root == NULL) {
-        filter_describe_error(clause->error, text, p.at, p.cause);
-        f->n_conditions = first;
-        if (!may_stay_literal(&p, clause->literal) || !count_condition(&p, clause->literal)) {
-            return ERR_INVALID;
-        }
+        filter_describe_error(errmsg, text, p.at, p.cause);
+        return ERR_INVALID;
     }
-    clause->literal_has_own_path = p.first_path_end != text + strcspn(text, LITERAL_SIGNS);
     clause->bits = (1ull << f->n_conditions) - (1ull << first);
     return 0;
 }
@@ -685,10 +608,9 @@ static int parse(const char *const *texts, size_t n, const struct field_filter *
         }
     }
     for (; f->n_clauses < n; f->n_clauses++) {
-        int rv = parse_clause(f, texts[f->n_clauses], &f->clauses[f->n_clauses]);
+        int rv = parse_clause(f, texts[f->n_clauses], &f->clauses[f->n_clauses], errmsg);
 
         if (rv != 0) {
-            memcpy(errmsg, f->clauses[f->n_clauses].error, ERRMSG_SIZE);
             field_filter_free(f);
             return rv;
         }

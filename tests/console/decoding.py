@@ -138,7 +138,9 @@ def words_are_fields_if_records_have_them(s, _):
         ("s=paid and not coupon", [0]),
         ("s=paid or coupon", [0, 1, 3]),
         ("(s=~^n && coupon) or s=all", [3, 4]),
-        ("s=tea and coupon", [6]),
+        ("s='tea and coupon'", [6]),
+        ("s=tea and coupon", []),
+        ("s=paid and coupon or s=this and that.", [1]),
         ("s=all or nothing", [5]),
         ("s!=all or nothing", [0, 1, 2, 3, 4, 6]),
     ]:

@@ -34,7 +34,6 @@ static void match(const struct field_filter *f, const char *json, size_t size)
 
     /* Skipping the conditions that were seen before does not change the result. */
     assert(field_filter_matches(f, &value, &all) == matches);
-    assert(!matches || field_filter_late_error(f, seen) == NULL);
     for (unsigned i = 0; i < FIELD_FILTER_CONDITIONS_MAX; i++) {
         if (field_filter_warning(f, seen, i, text)) {
             check_message(text);

@@ -233,9 +233,7 @@ static int take_steps(struct search *s)
         rv = s->args->cursor_file != NULL ? save_cursor(s->args->cursor_file, s->request.cursor) : EXIT_OK;
         rv = rv != EXIT_OK ? rv : judge_progress(s, last->progress, &good_ns);
         rv = rv != EXIT_OK ? rv : judge_movement(s, last->progress, moved_ns);
-        /* The end may never come, or come late with a syntax error. */
-        if (!s->warned && !last->progress->done &&
-            (s->request.follow || field_filter_late_error(s->filter, 0) != NULL)) {
+        if (!s->warned && !last->progress->done && s->request.follow) { /* the end may never come */
             tell_warnings(s, last->progress);
         }
         if (s->cli->terminal_err) {

@@ -192,9 +192,6 @@ static void answer(struct step *s)
     if (!search_cursor_tell(s->cursor, &s->search, p) ||
         !search_warnings_tell(s->cursor, &s->search, s->filter, mirror, p)) {
         finish(s, ERR_NOMEM);
-    } else if (p->done && field_filter_late_error(s->filter, s->cursor->fields_seen) != NULL) {
-        snprintf(s->q->text, sizeof s->q->text, "%s", field_filter_late_error(s->filter, s->cursor->fields_seen));
-        finish(s, ERR_INVALID);
     } else if (s->moved || p->done || s->search.cursor[0] == '\0') {
         finish(s, 0);
     } else {

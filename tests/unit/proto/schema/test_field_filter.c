@@ -14,7 +14,7 @@ static const char order[] =
 
 struct outcome {
     bool matches;
-    char error[ERRMSG_SIZE];   /* at once, or after the search */
+    char error[ERRMSG_SIZE];
     char warning[ERRMSG_SIZE]; /* the last one */
 };
 
@@ -26,11 +26,7 @@ static struct outcome run(const char *text, const char *json)
     uint64_t seen = 0;
 
     if (field_filter_parse(&text, 1, &f, out.error) == 0 && field_filter_compile(f, out.error) == 0) {
-        const char *late;
-
         out.matches = field_filter_matches(f, &value, &seen);
-        late = field_filter_late_error(f, seen);
-        snprintf(out.error, sizeof out.error, "%s", late != NULL ? late : "");
         for (unsigned i = 0; i < FIELD_FILTER_CONDITIONS_MAX; i++) {
             (void)field_filter_warning(f, seen, i, out.warning);
         }
@@ -108,8 +104,8 @@ static void paths_and_regular_expressions(void **state)
     }
 }
 
-/* A filter of the releases before 0.3.0, a value that it matched, and a similar one that it did not. */
-static void released_filters_keep_their_results(void **state)
+/* A filter, a value that it matches, and a similar one that it does not. */
+static void odd_names_and_values(void **state)
 {
     static const char *const cases[][3] = {
         {"t=war and peace", "{\"t\":\"war and peace\"}", "{\"t\":\"war\",\"peace\":1}"},
@@ -117,24 +113,24 @@ static void released_filters_keep_their_results(void **state)
         {"t!=war and peace", "{\"t\":\"war\"}", "{\"t\":\"war and peace\"}"},
         {"t>war and peace", "{\"t\":\"war is over\"}", "{\"t\":\"war 1\",\"peace\":1}"},
         {"t=1 or more", "{\"t\":\"1 or more\"}", "{\"t\":1}"},
-        {"q=a=1&&b=2", "{\"q\":\"a=1&&b=2\"}", "{\"q\":\"a=1\"}"},
+        {"q='a=1&&b=2'", "{\"q\":\"a=1&&b=2\"}", "{\"q\":\"a=1\"}"},
         {"t=a && b", "{\"t\":\"a && b\"}", "{\"t\":\"a\",\"b\":1}"},
-        {"t=Ann ", "{\"t\":\"Ann \"}", "{\"t\":\"Ann\"}"},
-        {"t= ", "{\"t\":\" \"}", "{\"t\":\"\"}"},
+        {"t='Ann '", "{\"t\":\"Ann \"}", "{\"t\":\"Ann\"}"},
+        {"t=' '", "{\"t\":\" \"}", "{\"t\":\"\"}"},
         {"t!=", "{\"t\":\"x\"}", "{\"t\":\"\"}"},
-        {"t>", "{\"t\":\"x\"}", "{\"t\":\"\"}"},
-        {"t=\"x\"", "{\"t\":\"\\\"x\\\"\"}", "{\"t\":\"y\"}"},
+        {"t>''", "{\"t\":\"x\"}", "{\"t\":\"\"}"},
+        {"t='\"x\"'", "{\"t\":\"\\\"x\\\"\"}", "{\"t\":\"y\"}"},
         {"t=O'Brien (Jr)", "{\"t\":\"O'Brien (Jr)\"}", "{\"t\":\"O\"}"},
-        {"t='tis", "{\"t\":\"'tis\"}", "{\"t\":\"tis\"}"},
-        {"t=:)", "{\"t\":\":)\"}", "{\"t\":\":\"}"},
-        {"t=this and", "{\"t\":\"this and\"}", "{\"t\":\"this\"}"},
-        {"dir=~/tmp", "{\"dir\":\"~/tmp\"}", "{\"dir\":\"/var/tmp\"}"},
+        {"t=\"'tis\"", "{\"t\":\"'tis\"}", "{\"t\":\"tis\"}"},
+        {"t=':)'", "{\"t\":\":)\"}", "{\"t\":\":\"}"},
+        {"t='this and'", "{\"t\":\"this and\"}", "{\"t\":\"this\"}"},
+        {"dir='~/tmp'", "{\"dir\":\"~/tmp\"}", "{\"dir\":\"/var/tmp\"}"},
         {"value.n=1", "{\"value\":{\"n\":1}}", "{\"value\":{},\"n\":1}"},
         {"$ref=1", "{\"$ref\":1}", "{\"ref\":1}"},
-        {"a[0]=1", "{\"a[0]\":1}", "{\"a[0]\":2,\"a\":[1]}"},
+        {"['a[0]']=1", "{\"a[0]\":1}", "{\"a[0]\":2,\"a\":[1]}"},
         {"price (usd)>5", "{\"price (usd)\":6}", "{\"price (usd)\":5}"},
-        {"terms and fees=1", "{\"terms and fees\":1}", "{\"terms and fees\":2,\"terms\":1,\"fees\":1}"},
-        {"first name", "{\"first name\":1}", "{\"first\":1}"}};
+        {"['terms and fees']=1", "{\"terms and fees\":1}", "{\"terms and fees\":2,\"terms\":1,\"fees\":1}"},
+        {"exists(first name)", "{\"first name\":1}", "{\"first\":1}"}};
 
     for (size_t i = 0; i < COUNT(cases); i++) {
         expect(cases[i][0], cases[i][1], true);
@@ -154,6 +150,13 @@ static void errors_have_a_position_and_a_cause(void **state)
                                            {"and a=1", "1: expected a condition"},
                                            {"a=1 or or b=2", "8: expected a condition"},
                                            {"a= and b=2", "4: expected a value"},
+                                           {"t=Ann ", "6: the value ends with a space"},
+                                           {"t= ", "4: expected a value"},
+                                           {"t='tis", "3: the closing quote"},
+                                           {"t=:)", "4: this \")\" closes nothing"},
+                                           {"t=this and", "11: expected a condition"},
+                                           {"dir=~/tmp", "6: the closing \"/\""},
+                                           {"first name", "7: expected =, !="},
                                            {"amount>", "8: expected a value"},
                                            {"(amount>100", "12: expected \")\""},
                                            {"amount>100)", "11: unexpected character"},
@@ -219,12 +222,9 @@ static void comparisons_of_other_types_get_a_warning(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(connectives_and_spellings),
-        cmocka_unit_test(paths_and_regular_expressions),
-        cmocka_unit_test(released_filters_keep_their_results),
-        cmocka_unit_test(errors_have_a_position_and_a_cause),
-        cmocka_unit_test(mistakes_get_a_warning),
-        cmocka_unit_test(comparisons_of_other_types_get_a_warning),
+        cmocka_unit_test(connectives_and_spellings), cmocka_unit_test(paths_and_regular_expressions),
+        cmocka_unit_test(odd_names_and_values),      cmocka_unit_test(errors_have_a_position_and_a_cause),
+        cmocka_unit_test(mistakes_get_a_warning),    cmocka_unit_test(comparisons_of_other_types_get_a_warning),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
