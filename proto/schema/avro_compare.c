@@ -193,13 +193,10 @@ static long long attribute(const struct avro_type *t, const char *name)
 
 /* Readers do not convert between logical types or scales, so each value would mean something else. A logical type may
  * be added or removed, and a precision may grow. A decimal's bytes are no text, and readers ignore an invalid decimal. */
-static bool meanings_agree(const struct comparison *c, const struct avro_type *r, const struct avro_type *w)
+static bool meanings_agree(const struct avro_type *r, const struct avro_type *w)
 {
     bool has_decimal = avro_is_decimal(r) || avro_is_decimal(w);
 
-    if (c->path.problems->lenient) {
-        return true;
-    }
     if (has_decimal && (r->kind == AVRO_STRING || w->kind == AVRO_STRING || avro_decimal_fault(r) != NULL)) {
         return false;
     }
@@ -234,7 +231,7 @@ static const struct avro_type *misreading_branch(const struct comparison *c, con
             chosen = b;
         }
     }
-    return chosen != NULL && !meanings_agree(c, chosen, w) ? chosen : NULL;
+    return chosen != NULL && !meanings_agree(chosen, w) ? chosen : NULL;
 }
 
 static bool kinds_agree(struct comparison *c, const struct avro_type *r, const struct avro_type *w)
@@ -254,7 +251,7 @@ static bool kinds_agree(struct comparison *c, const struct avro_type *r, const s
         }
         return false;
     }
-    if (!meanings_agree(c, r, w)) {
+    if (!meanings_agree(r, w)) {
         return false;
     }
     if (r->kind != w->kind) {
@@ -437,7 +434,7 @@ static void explain_kinds(struct comparison *c, const struct avro_type *r, const
         explain_meaning(c, misreading_branch(c, r, w), w);
     } else if (r->kind == AVRO_UNION) {
         explain_union(c, r, w);
-    } else if (!meanings_agree(c, r, w)) {
+    } else if (!meanings_agree(r, w)) {
         explain_meaning(c, r, w);
     } else if (r->kind != w->kind) {
         explain_kind(c, "TYPE_MISMATCH", r, w);
@@ -478,7 +475,7 @@ int avro_compare(struct avro *reader, struct avro *writer, bool reader_is_new, s
             "the name and the aliases of the field \"%s\" fit several fields of the other schema. Remove the aliases "
             "that do not belong there",
             c.ambiguous->name);
-    } else if (readable && c.shared != NULL && !problems->lenient) {
+    } else if (readable && c.shared != NULL) {
         problem_add(&c.path, "READER_FIELD_MISSING_DEFAULT_VALUE",
                     "several fields have \"%s\" as their name or an alias, and only one would get its value. Remove "
                     "the aliases that do not belong there",

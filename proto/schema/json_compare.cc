@@ -245,37 +245,10 @@ bool Comparison::accepts_once(const Subschema &r, const Subschema &w)
     return false;
 }
 
-/* Whether @s has a keyword that release 0.3.0 compared by other rules, or not at all. */
-static bool was_compared_differently(const Subschema &s)
-{
-    static constexpr const char *keywords[] = {"$ref",
-                                               "$dynamicRef",
-                                               "$recursiveRef",
-                                               "allOf",
-                                               "anyOf",
-                                               "oneOf",
-                                               "not",
-                                               "if",
-                                               "contains",
-                                               "patternProperties",
-                                               "propertyNames",
-                                               "prefixItems",
-                                               "dependencies",
-                                               "dependentRequired",
-                                               "dependentSchemas",
-                                               "unevaluatedItems",
-                                               "unevaluatedProperties",
-                                               "divisibleBy",
-                                               "disallow",
-                                               "extends"};
-    return std::any_of(std::begin(keywords), std::end(keywords),
-                       [&](const char *keyword) { return s.get(keyword) != nullptr; });
-}
-
 bool Comparison::accepts(const Subschema &r, Subschema w)
 {
     auto deeper = descend();
-    if (r.allows_anything() || (is_lenient() && (was_compared_differently(r) || was_compared_differently(w)))) {
+    if (r.allows_anything()) {
         return true;
     }
     for (unsigned i = 0; i < REFERENCE_CHAIN_MAX && w.only_reference; i++) {
@@ -324,9 +297,6 @@ try {
             if (path->problems->n == n_before) { /* callers take an empty list for compatible */
                 c.complain("KEYWORD_CHANGED", "", "may not fulfil the schema. Leave it as it was");
             }
-            break;
-        }
-        if (c.is_lenient()) {
             break;
         }
     }

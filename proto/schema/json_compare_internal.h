@@ -86,11 +86,6 @@ class Comparison
         return quiet;
     }
 
-    bool is_lenient() const
-    {
-        return path->problems->lenient;
-    }
-
     /* An attempt, whose failure is not a problem yet. */
     template <typename F> bool quietly(F test)
     {

@@ -46,7 +46,7 @@ bool is_unchanged(const Check &k)
 
 bool format_fits(const Check &k)
 {
-    return json_values::format_parts(k.value) == 0 || k.c.is_lenient() || is_unchanged(k);
+    return json_values::format_parts(k.value) == 0 || is_unchanged(k);
 }
 
 /* The supported drafts have dropped these keywords. */

@@ -183,7 +183,7 @@ class Comparison
             }
             return;
         }
-        if (r->is_required() && !w->is_required() && !path->problems->lenient) {
+        if (r->is_required() && !w->is_required()) {
             report(w, "REQUIRED_FIELD_ADDED", "records of the other schema may lack this field. Make it optional");
         } else if (r->is_map() && w->is_map()) {
             field(r->message_type()->map_key(), w->message_type()->map_key());
@@ -199,9 +199,7 @@ class Comparison
             report(w, "FIELD_NUMERIC_LABEL_CHANGED",
                    "numbers cannot change between one and repeated. Give the new field a number of its own");
         } else if (w->is_map()) { /* the reader spells out the entry as a message */
-            if (!path->problems->lenient) {
-                fields(r->message_type(), w->message_type());
-            }
+            fields(r->message_type(), w->message_type());
         } else if (r->message_type() != nullptr) {
             reach(r->message_type(), w->message_type());
         }
@@ -211,7 +209,7 @@ class Comparison
     void removed_from_oneof(const pb::Descriptor *r, const pb::OneofDescriptor *w)
     {
         bool remains = r->FindOneofByName(w->name()) != nullptr;
-        for (int i = 0; i < w->field_count() && !path->problems->lenient; i++) {
+        for (int i = 0; i < w->field_count(); i++) {
             remains |= r->FindFieldByNumber(w->field(i)->number()) != nullptr;
         }
         for (int i = 0; remains && i < w->field_count(); i++) {
@@ -236,9 +234,6 @@ class Comparison
             } else if (from != nullptr && origins.insert(from->real_containing_oneof()).second && n_alone == 0) {
                 moved = from;
             }
-        }
-        if (path->problems->lenient && (n_alone == 0 || w->FindOneofByName(r->name()) == nullptr)) {
-            origins.clear();
         }
         if (moved != nullptr && n_alone + origins.size() > 1) {
             report(moved, n_alone > 1 ? "MULTIPLE_FIELDS_MOVED_TO_ONEOF" : "FIELD_MOVED_TO_EXISTING_ONEOF",

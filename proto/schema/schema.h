@@ -135,9 +135,6 @@ struct schema_problem {
 struct schema_problems {
     struct schema_problem items[SCHEMA_PROBLEMS_MAX];
     uint32_t n;
-    /* Set by the caller: report only what release 0.3.0 refused too. For JSON Schema, that leaves every subschema
-     * unchecked that has references, combinations or conditions. */
-    bool lenient;
 };
 
 /* Check whether a program with schema @reader can read all records that were written with @writer. If not, the reasons

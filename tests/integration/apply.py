@@ -332,18 +332,20 @@ def subjects(u):
 
 
 def times(subject, *units, **more):
-    """A subject whose versions are timestamps in these units. Release 0.3.0 accepted any such change."""
+    """A subject whose versions are timestamps in these units. They are incompatible with each other."""
     versions = [{"schema": json.dumps({"type": "long", "logicalType": "timestamp-" + unit})} for unit in units]
     return json.dumps({"schemas": [{"subject": subject, "versions": versions} | more]})
 
 
 def histories(u):
     history = times("times", "millis", "micros", compatibility="FULL_TRANSITIVE")
-    u.apply(history, "--dry-run", says="an earlier release may have accepted")
+    u.apply(history, status=1, says='apply it once with "compatibility: NONE"')
+    u.converges(times("times", "millis", "micros", compatibility="NONE"))
     u.converges(history)
     (stored,) = [s for s in u.json("export")["schemas"] if s["subject"] == "times"]
     check(stored["compatibility"] == "FULL_TRANSITIVE" and len(stored["versions"]) == 2, stored)
-    u.apply(times("times", "millis", "micros", "nanos"), status=1, says='apply it once with "compatibility: NONE"')
+    u.converges(json.dumps({"schemas": [stored | {"subject": "copied"}]}))  # an export has ids, so it is imported
+    u.apply(times("times", "millis", "micros", "nanos"), status=1, says="incompatible with version 2")
     u.converges(times("used", "millis"))
     for units in ("millis", "micros", "nanos"), ("micros", "millis"):
         u.apply(times("used", *units), status=1, says="incompatible with version 1")
@@ -564,14 +566,14 @@ def rights(u):
     u.converges(rules % "alter", "--name own --adopt")  # its own password and rights, which it needs meanwhile
     grant = "acls: [{user: billing, resource: subject, name: paid, operations: [read, write, describe-configs, %s]}]"
     root.converges(grant % "describe", "--name paid")
-    u.apply(times("paid", "millis", "micros"), "--name pay", 1, "alter-configs")
+    u.apply(times("paid", "millis", "micros", compatibility="NONE"), "--name pay", 1, "alter-configs")
     with Native(u.cluster.nodes[1]) as native:
         native.plain("billing", PASSWORD)
         target = "/subjects/paid/versions?checkCompatibility=false"
         answer = native.ask("registry", method="POST", target=target, body=json.dumps({"schema": '"int"'}))
         check("403" in str(answer), answer)
     root.converges(grant % "alter-configs", "--name paid")
-    u.converges(times("paid", "millis", "micros"), "--name pay")
+    u.converges(times("paid", "millis", "micros", compatibility="NONE"), "--name pay")
 
 
 CASES = [plan_and_apply, mistakes, consent, pruning, schedules, subjects, exports, strimzi, secrets]

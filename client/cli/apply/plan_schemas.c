@@ -438,17 +438,12 @@ static void add_version(struct schemas *all, struct subject *s, const struct dec
     check_contract(p, name, v);
     /* The history of a new subject was judged where it was made. */
     const char *level = v->id != 0 && s->is_new ? "NONE" : level_of(p, s);
-    bool unchecked = version_check(p, v->at, version, level, s->is_new) && v->id == 0;
+    version_check(p, v->at, version, level);
     open_subject(p, s, v);
     json_t *body = apply_keep_json(json_copy(v->body));
     json_object_update_new(body, json_pack("{s:i, s:i}", "id", (int)v->id, "version", (int)v->number));
-    const char *target = unchecked ? "/subjects/%s/versions?checkCompatibility=false" : "/subjects/%s/versions";
-    struct step *step = add_step(p, PHASE_SCHEMAS, v->at, "POST", body, name, target, name);
+    struct step *step = add_step(p, PHASE_SCHEMAS, v->at, "POST", body, name, "/subjects/%s/versions", name);
     step->trial = plan_right(ACL_WRITE, ACL_SUBJECT, name);
-    if (unchecked) { /* the registry needs this right to skip its own compatibility check */
-        plan_step(p, PHASE_SCHEMAS, v->at, "add an incompatible version of a history")->trial =
-            plan_right(ACL_ALTER_CONFIGS, ACL_SUBJECT, name);
-    }
     if (v->id != 0) {
         plan_step(p, PHASE_SCHEMAS, v->at, "import a schema with its id")->trial =
             plan_right(ACL_ALTER_CONFIGS, ACL_CLUSTER, NULL);

@@ -135,9 +135,9 @@ bool version_has_schema_of(struct plan *p, const struct node *at, json_t *versio
 }
 
 /* Why the two do not fit. NULL: they do. */
-static const char *conflict(struct schema *is, struct schema *was, const char *level, bool lenient)
+static const char *conflict(struct schema *is, struct schema *was, const char *level)
 {
-    struct schema_problems found = {.lenient = lenient};
+    struct schema_problems found = {0};
     const char *why = NULL;
     int rv = 0;
 
@@ -154,55 +154,37 @@ static const char *conflict(struct schema *is, struct schema *was, const char *l
     return why;
 }
 
-enum fit {
-    FITS,
-    FITTED_ONCE, /* only by the rules of release 0.3.0; a warning was printed */
-    REFUSED
-};
-
-static enum fit fit_of(struct plan *p, const struct node *at, struct schema *is, json_t *old, const char *level,
-                       bool is_history)
+/* False: a problem was reported. */
+static bool fits(struct plan *p, const struct node *at, struct schema *is, json_t *old, const char *level)
 {
     struct schema *was = parse(p, at, old, false);
 
     if (was == NULL) {
-        return REFUSED;
+        return false;
     }
-    const char *why = conflict(is, was, level, false);
-    bool fitted_once = why != NULL && conflict(is, was, level, true) == NULL;
+    const char *why = conflict(is, was, level);
     schema_free(was);
-    if (why == NULL) {
-        return FITS;
+    if (why != NULL) {
+        problem(at,
+                "the schema is incompatible with version %u (%s): %s. To add it anyway, apply it once with "
+                "\"compatibility: NONE\"",
+                member_number(old, "version"), level, why);
     }
-    const char *text =
-        apply_format("the schema is incompatible with version %u (%s): %s", member_number(old, "version"), level, why);
-    if (fitted_once && is_history) {
-        plan_warn(p, at,
-                  "%s. It is added as a part of the subject's history, which an earlier release may have accepted",
-                  text);
-        return FITTED_ONCE;
-    }
-    problem(at, "%s%s", text,
-            fitted_once ? ". If an earlier release has accepted it, apply it once with \"compatibility: NONE\"" : "");
-    return REFUSED;
+    return why == NULL;
 }
 
-bool version_check(struct plan *p, const struct node *at, json_t *version, const char *level, bool is_history)
+void version_check(struct plan *p, const struct node *at, json_t *version, const char *level)
 {
     const struct live_subject *s = item_value(p->live.subjects, member_text(version, "subject"));
     struct schema *is = parse(p, at, version, member_number(version, "id") == 0);
-    bool fitted_once = false;
 
     for (size_t i = is != NULL && s != NULL && !text_is(level, "NONE") ? s->n : 0; i > 0; i--) {
         if (version_is_deleted(s->versions[i - 1])) {
             continue;
         }
-        enum fit fit = fit_of(p, at, is, s->versions[i - 1], level, is_history);
-        fitted_once |= fit == FITTED_ONCE;
-        if (fit == REFUSED || !text_ends(level, "TRANSITIVE")) {
+        if (!fits(p, at, is, s->versions[i - 1], level) || !text_ends(level, "TRANSITIVE")) {
             break;
         }
     }
     schema_free(is);
-    return fitted_once;
 }

@@ -12,9 +12,7 @@ json_t *version_find(const struct plan *p, const char *subject, uint32_t number)
 const char *version_referenced(const struct plan *p, const char *parent, const json_t *reference);
 /* Whether the registry takes two versions for one schema. Their "metadata" and "ruleSet" are not compared. */
 bool version_has_schema_of(struct plan *p, const struct node *at, json_t *version, json_t *other, bool normalize);
-/* Reports a problem at @at unless @version is valid, and fits its subject's versions as @level demands. If it
- * @is_history, what release 0.3.0 accepted gets only a warning. Returns whether it did, so the registry would refuse
- * it. */
-bool version_check(struct plan *p, const struct node *at, json_t *version, const char *level, bool is_history);
+/* Reports a problem at @at unless @version is valid, and fits its subject's versions as @level demands. */
+void version_check(struct plan *p, const struct node *at, json_t *version, const char *level);
 
 #endif

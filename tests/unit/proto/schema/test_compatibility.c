@@ -301,41 +301,37 @@ static void protobuf_fields_are_not_lost(void **state)
     CHECK_ALL(SCHEMA_PROTOBUF, changes)
 }
 
-static void lenient_checks_refuse_only_what_0_3_0_did(void **state)
+static void changes_that_misread_records_are_refused(void **state)
 {
     static const struct {
         enum schema_format format;
-        bool was_accepted;
         const char *pattern, *old, *new;
     } changes[] = {
-        {SCHEMA_AVRO, true, "{'type':'long','logicalType':'timestamp-@'}", "millis", "micros"},
-        {SCHEMA_AVRO, true, "['null',{'type':'bytes','logicalType':'decimal','precision':9,'scale':@}]", "2", "3"},
-        {SCHEMA_AVRO, true, "{'type':'record','name':'R','fields':[{'name':'a','type':'int'}@]}", "",
+        {SCHEMA_AVRO, "{'type':'long','logicalType':'timestamp-@'}", "millis", "micros"},
+        {SCHEMA_AVRO, "['null',{'type':'bytes','logicalType':'decimal','precision':9,'scale':@}]", "2", "3"},
+        {SCHEMA_AVRO, "{'type':'record','name':'R','fields':[{'name':'a','type':'int'}@]}", "",
          ",{'name':'b','type':'int','aliases':['a']}"},
-        {SCHEMA_AVRO, false, "'@'", "int", "string"},
-        {SCHEMA_PROTOBUF, true, "syntax='proto2';message M{@ string a=1;}", "optional", "required"},
-        {SCHEMA_PROTOBUF, true, PROTO3, "oneof x{bool a=1;}oneof y{bool b=2;}", "oneof x{bool a=1;bool b=2;}"},
-        {SCHEMA_PROTOBUF, true, PROTO3, "oneof x{bool a=1;bool b=2;}", "oneof y{bool a=1;}"},
-        {SCHEMA_PROTOBUF, false, PROTO3, "oneof x{bool a=1;}bool b=2;", "oneof x{bool a=1;bool b=2;}"},
-        {SCHEMA_PROTOBUF, false, PROTO3, "bool a=1;", "string a=1;"},
-        {SCHEMA_JSON, true, "{'properties':{'a':{'type':'string'@}}}", "", ",'format':'date'"},
-        {SCHEMA_JSON, true, "{'$ref':'#/$defs/a','$defs':{'a':{}},'type':'@'}", "string", "integer"},
-        {SCHEMA_JSON, false, "{'properties':{'a':{'type':'@'}}}", "string", "integer"},
+        {SCHEMA_AVRO, "'@'", "int", "string"},
+        {SCHEMA_PROTOBUF, "syntax='proto2';message M{@ string a=1;}", "optional", "required"},
+        {SCHEMA_PROTOBUF, PROTO3, "oneof x{bool a=1;}oneof y{bool b=2;}", "oneof x{bool a=1;bool b=2;}"},
+        {SCHEMA_PROTOBUF, PROTO3, "oneof x{bool a=1;bool b=2;}", "oneof y{bool a=1;}"},
+        {SCHEMA_PROTOBUF, PROTO3, "oneof x{bool a=1;}bool b=2;", "oneof x{bool a=1;bool b=2;}"},
+        {SCHEMA_PROTOBUF, PROTO3, "bool a=1;", "string a=1;"},
+        {SCHEMA_JSON, "{'properties':{'a':{'type':'string'@}}}", "", ",'format':'date'"},
+        {SCHEMA_JSON, "{'$ref':'#/$defs/a','$defs':{'a':{}},'type':'@'}", "string", "integer"},
+        {SCHEMA_JSON, "{'properties':{'a':{'type':'@'}}}", "string", "integer"},
     };
 
     for (size_t i = 0; i < sizeof changes / sizeof changes[0]; i++) {
         struct schema *was = parse(changes[i].format, changes[i].pattern, changes[i].old);
         struct schema *is = parse(changes[i].format, changes[i].pattern, changes[i].new);
+        struct schema_problems problems = {0};
 
-        for (int lenient = 0; lenient < 2; lenient++) {
-            struct schema_problems problems = {.lenient = lenient};
-
-            assert_int_equal(schema_compare(is, was, true, &problems), 0);
-            if ((problems.n == 0) != (lenient && changes[i].was_accepted)) {
-                fail_msg("change %zu, lenient %d: %u problems", i, lenient, problems.n);
-            }
-            schema_problems_close(&problems);
+        assert_int_equal(schema_compare(is, was, true, &problems), 0);
+        if (problems.n == 0) {
+            fail_msg("change %zu is accepted", i);
         }
+        schema_problems_close(&problems);
         schema_free(was);
         schema_free(is);
     }
@@ -352,7 +348,7 @@ int main(void)
         cmocka_unit_test(json_comparisons_are_bounded),
         cmocka_unit_test(avro_values_keep_their_meaning),
         cmocka_unit_test(protobuf_fields_are_not_lost),
-        cmocka_unit_test(lenient_checks_refuse_only_what_0_3_0_did),
+        cmocka_unit_test(changes_that_misread_records_are_refused),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
