@@ -70,18 +70,7 @@ bool cluster_config_is_azure(const char *bucket_url)
     return strncmp(bucket_url, "az://", strlen("az://")) == 0;
 }
 
-static int check_location(const struct metadata_fsm *m, const char *url, const char *endpoint, char *text)
-{
-    if (cluster_config_is_azure(url)) {
-        return metadata_fsm_require(m, BUCKET_STORES_VERSION, "Azure Blob Storage", text);
-    }
-    if (strstr(endpoint, "{bucket}") != NULL) {
-        return metadata_fsm_require(m, BUCKET_STORES_VERSION, "{bucket} in endpoints", text);
-    }
-    return 0;
-}
-
-static int check_bucket(const struct metadata_fsm *m, enum cluster_config id, const char *value, char *text)
+static int check_bucket(enum cluster_config id, const char *value, char *text)
 {
     if (id == CLUSTER_CONFIG_BUCKET_STORAGE_CLASS &&
         (strcasecmp(value, "GLACIER") == 0 || strcasecmp(value, "DEEP_ARCHIVE") == 0 ||
@@ -92,8 +81,7 @@ static int check_bucket(const struct metadata_fsm *m, enum cluster_config id, co
                  value);
         return ERR_INVALID_CONFIG;
     }
-    return check_location(m, id == CLUSTER_CONFIG_BUCKET_URL ? value : "",
-                          id == CLUSTER_CONFIG_BUCKET_ENDPOINT ? value : "", text);
+    return 0;
 }
 
 static int check_streams(enum cluster_config id, const char *value, char *text)
@@ -114,15 +102,13 @@ static int check_streams(enum cluster_config id, const char *value, char *text)
 }
 
 /* Its row says BOOLEAN, which Kafka's tools have always been told. */
-static int check_mute(const struct metadata_fsm *m, const char *key, const char *value, char *text)
+static int check_mute(const char *key, const char *value, char *text)
 {
     int64_t end_ms;
     bool zoned;
 
-    if (units_time(value, &end_ms, &zoned)) {
-        return metadata_fsm_require(m, MUTE_END_VERSION, "mutes with an end", text);
-    }
-    if (topic_config_check_value(&cluster_config_rows[CLUSTER_CONFIG_GROUP_LAG_MUTED].rule, "config", key, value, text) == 0) {
+    if (units_time(value, &end_ms, &zoned) ||
+        topic_config_check_value(&cluster_config_rows[CLUSTER_CONFIG_GROUP_LAG_MUTED].rule, "config", key, value, text) == 0) {
         return 0;
     }
     (void)snprintf(text, ERRMSG_SIZE,
@@ -173,26 +159,19 @@ int cluster_config_check(const struct metadata_fsm *m, const char *key, const ch
         return refuse_unknown(key, text);
     }
     const char *star = strchr(key, '*');
-    uint32_t since = cluster_config_rows[id].rule.since;
     bool is_prefix = id >= CLUSTER_CONFIG_GROUP_LAG_OBJECTIVE && id <= CLUSTER_CONFIG_GROUP_LAG_MUTED && star != NULL &&
                      star > key + strlen("group.") && strcmp(star, strchr(cluster_config_rows[id].rule.key, '*')) == 0;
-    if (is_prefix) {
-        since = id == CLUSTER_CONFIG_GROUP_LAG_MUTED ? MUTED_PREFIX_VERSION : WATCHED_GROUPS_VERSION;
-    }
     /* The key of an owner contains the key that it owns. */
     if (star != NULL && !is_prefix && (id != CLUSTER_CONFIG_MANAGED_BY || strcmp(key, "managed.by.*") == 0)) {
         snprintf(text, ERRMSG_SIZE, "config %.128s: put a name in place of the '*'", key);
         return ERR_INVALID_CONFIG;
     }
-    rv = metadata_fsm_require(m, since, key, text);
-    if (rv == 0 && id == CLUSTER_CONFIG_MESSAGE_MAX_BYTES && topic_config_exceeds_batch("max.message.bytes", value)) {
-        rv = metadata_fsm_require(m, LARGE_MESSAGES_VERSION, "message.max.bytes above 16 MiB", text);
-    }
+    rv = metadata_fsm_require(m, cluster_config_rows[id].rule.since, key, text);
     if (rv == 0) {
         rv = metadata_tier_check_cluster(m, key, value, text);
     }
     if (rv == 0) {
-        rv = check_bucket(m, id, value, text);
+        rv = check_bucket(id, value, text);
     }
     if (rv == 0) {
         rv = check_streams(id, value, text);
@@ -201,7 +180,7 @@ int cluster_config_check(const struct metadata_fsm *m, const char *key, const ch
         return rv;
     }
     if (id == CLUSTER_CONFIG_GROUP_LAG_MUTED && value[0] != '\0') {
-        return check_mute(m, key, value, text);
+        return check_mute(key, value, text);
     }
     return value[0] == '\0' ? 0 : topic_config_check_value(&cluster_config_rows[id].rule, "config", key, value, text);
 }

@@ -154,12 +154,6 @@ int queue_config_check(const struct metadata_fsm *m, enum cluster_config id, con
     if (id == CLUSTER_CONFIG_QUEUE_EXTERNAL) {
         return check_external(m, group, value, text);
     }
-    if (id == CLUSTER_CONFIG_QUEUE_ORDER && strcmp(value, "partition") == 0 &&
-        metadata_fsm_version(m) < STORED_LOCKS_VERSION) {
-        snprintf(text, ERRMSG_SIZE,
-                 "share.order=partition needs an upgraded cluster: run \"cairn cluster upgrade --finalize\"");
-        return ERR_INVALID_CONFIG;
-    }
     if (id != CLUSTER_CONFIG_QUEUE_DEAD_TOPIC) {
         return 0;
     }
