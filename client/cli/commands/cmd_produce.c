@@ -458,7 +458,7 @@ static bool fd_send(struct produce *p, int fd, const char *name)
     if (result == LINES_ERROR) {
         snprintf(p->error.text, sizeof p->error.text, "read %.100s after line %llu: %.80s%s", name,
                  (unsigned long long)lines.count, lines.error,
-                 lines.is_not_text && !p->json ? ", or use --input raw" : "");
+                 lines.is_not_text && !p->json ? ", or use --input raw for binary values" : "");
         ok = false;
     }
     if (result == LINES_END && p->whole && lines.count == 0) {
