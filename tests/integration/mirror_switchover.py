@@ -21,7 +21,7 @@ from mirror_reverse import (
     wait_state,
 )
 
-READ_ONLY, CHANGE_MIRROR = 65, 41
+OUT_OF_ORDER_SEQUENCE, READ_ONLY, CHANGE_MIRROR = 28, 65, 41
 
 
 def switch_line(name, standby):
@@ -100,8 +100,9 @@ def cancel(east, west, line):
         client.call(CHANGE_MIRROR, native.encode((1, "east"), (2, "promote"), (3, 60000), (41, revision)))
     same("the state", (west.json("mirror describe east")["promotion"], is_paused(east)), ("none", False))
     repeater.sequences.clear()
-    repeater.key = "another id"  # so that only the sequence number marks it as a retry
     repeater.send("once", 0, "kept")
+    repeater.key = "another id"  # so that only the sequence number keeps it from being written
+    same("a used sequence number", repeater.attempt("once", 0, "kept", 0), OUT_OF_ORDER_SEQUENCE)
     same("once", [value for _, _, value in records(east, "once")], ["kept"])
 
 
