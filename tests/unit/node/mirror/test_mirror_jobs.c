@@ -256,11 +256,15 @@ static void own_producers_with_an_id_of_the_source_lose_nothing(void **state)
 
 static void a_retry_across_the_move_is_written_once(void **state)
 {
+    const struct source_write second = {.has_producer = true, .producer = SOURCE_PRODUCER, .sequence = 1};
+    int64_t offset;
+
     append_as(input, SOURCE_PRODUCER, 0, false);
-    append_as(input, SOURCE_PRODUCER, 1, false);
+    const struct source_batch *sent = source_append(input->partitions[0], &second);
     mirror_all();
     promote(MIRROR_PROMOTING);
-    expect_written(SOURCE_PRODUCER, 1, 1);
+    assert_int_equal(produce_batch_here("in", 0, sent->bytes, sent->size, &offset, NULL), 0);
+    assert_int_equal(offset, 1);
     expect_written(SOURCE_PRODUCER, 2, 2);
     assert_int_equal(end_here("in"), 3);
 }
