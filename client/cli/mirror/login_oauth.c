@@ -148,7 +148,10 @@ bool login_read_oauth(struct reader *r, struct reader *jaas)
         {offsetof(Client, audience), {NULL}, {"oauth.audience"}},
     };
     Client *client = r->out->secrets->oauth = message_new(&cairn__native__mirror_oauth__descriptor);
-    bool ok = client != NULL ? uses_client_credentials(r, jaas) : reader_refuse(r, "out of memory");
+    if (client == NULL) {
+        return reader_refuse(r, "out of memory");
+    }
+    bool ok = uses_client_credentials(r, jaas);
 
     for (size_t i = 0; ok && i < sizeof settings / sizeof settings[0]; i++) {
         char **field = (char **)(void *)((char *)client + settings[i].field);

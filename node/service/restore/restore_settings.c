@@ -264,7 +264,7 @@ struct uuid restore_topic_id(const Cairn__Native__RestoreSpec *spec, const struc
     memcpy(input, spec->salt.data, RESTORE_SALT_SIZE);
     memcpy(input + RESTORE_SALT_SIZE, source_id->bytes, sizeof source_id->bytes);
     sha256_of(input, sizeof input, hash);
-    for (size_t i = 0; i < sizeof words; i++) {
+    for (size_t i = 0; i < sizeof(struct uuid); i++) {
         words[i / 8] = words[i / 8] << 8 | hash[i];
     }
     return uuid_from_random(words[0], words[1]);
