@@ -47,7 +47,7 @@ def schema_limits(env):
         check(register("t-value") == 200, "a schema is registered")
         operator.run("topic create t --partitions 1 --config schema.validation.value=full")
         good = b"\0\0\0\0\1\x80\x40" + b"x" * 4096 + b"\n"  # each record fills a batch
-        done = subprocess.run(operator.words("produce --topic t --option batch_size_bytes=1024"), capture_output=True,
+        done = subprocess.run(operator.words("produce --topic t --input raw --option batch_size_bytes=1024"), capture_output=True,
                               input=good + good[1:] + good)
         check(done.returncode == 1 and b"not registered" in done.stderr, "the second record is refused: %s" % (done,))
         check(operator.run("consume --topic t --schema").count('"x') == 2, "the two others are written")
