@@ -95,7 +95,7 @@ def validation(env):
             for level in ["none", "id", "full"] * 2:
                 operator.run("topic alter %s --config schema.validation.value=%s" % (kind, level))
                 before = processor_ns(node)
-                subprocess.run(operator.words("produce --topic " + kind), input=(record + b"\n") * RECORDS, check=True, capture_output=True)
+                subprocess.run(operator.words("produce --input raw --topic " + kind), input=(record + b"\n") * RECORDS, check=True, capture_output=True)
                 costs.setdefault(level, []).append((processor_ns(node) - before) // RECORDS)
             say("%s, %d bytes: ns of the node's processor time for a record: %s" % (kind, len(record), costs))
 
