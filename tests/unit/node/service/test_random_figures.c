@@ -390,6 +390,21 @@ static void begin_slow_move(void)
     assert_int_equal(access_call(admin, CALL_MOVE_PARTITIONS, &m.base), 0);
 }
 
+static void leave_work_for_operator(void)
+{
+    Cairn__Native__ChangeNodeRequest m = CAIRN__NATIVE__CHANGE_NODE_REQUEST__INIT;
+
+    door_start(&d, 4);
+    door_run(&d, 5000);
+    set_config("node.1.leader.replication.throttled.rate", "1000");
+    set_config("moves.paused", "true");
+    m.node = 3;
+    m.change = METADATA_NODE_LEAVE;
+    d.nodes[2].doomed = true;
+    assert_int_equal(access_call(admin, CALL_CHANGE_NODE, &m.base), 0);
+    assert_true(has_finding("node_leaving", "Node 3", ""));
+}
+
 static bool has_predicted(void)
 {
     for (unsigned i = 0; i < d.n; i++) {
@@ -421,6 +436,8 @@ static void read_cluster_of_many_topics(uint64_t seed)
     read_surveys();
     door_kill(&d, 4);
     read_surveys();
+    leave_work_for_operator();
+    read_surveys();
     door_close(&d);
 }
 
@@ -437,10 +454,23 @@ static void read_standby(uint64_t seed)
 /* Each of these findings shows that the figures of another struct have reached their check. */
 static void checks_and_metrics_bear_any_figures(void **state)
 {
-    static const char *const expected[] = {"log_full",           "entries_rotten",      "under_replicated",
-                                           "move_stalled",       "retention_hold_full", "limit_near",
-                                           "share_locks_expire", "partition_skew",      "tier_upload_failing",
-                                           "schedule_late",      "mirror_incomplete"};
+    static const char *const expected[] = {"log_full",
+                                           "entries_rotten",
+                                           "under_replicated",
+                                           "move_stalled",
+                                           "retention_hold_full",
+                                           "limit_near",
+                                           "share_locks_expire",
+                                           "partition_skew",
+                                           "tier_upload_failing",
+                                           "schedule_late",
+                                           "mirror_incomplete",
+                                           "tier_upload_behind",
+                                           "schedule_memory_full",
+                                           "scrub_late",
+                                           "certificate_distrusted",
+                                           "node_throttle",
+                                           "moves_paused"};
 
     for (uint64_t seed = first_seed; seed < first_seed + n_seeds; seed++) {
         sim_rng_init(&rng, seed);
