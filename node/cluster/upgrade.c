@@ -18,6 +18,7 @@
 #include "node/fsm/cluster_features.h"
 #include "node/fsm/metadata/metadata_upgrade.h"
 #include "node/fsm/metadata/topic_config.h"
+#include "proto/base/mutant.h"
 #include "raft/transport/quality.h"
 
 /* How long a node that has not registered a newer program gets to show that it runs. */
@@ -149,7 +150,7 @@ void upgrade_step(struct cluster *c)
         }
     }
     /* Topics come first, because the registration of the last founder can raise the version too. */
-    if (topic != NULL) {
+    if (topic != NULL && !MUTANT(RAISE_APPLIES_RETENTION)) {
         keep_records(c, topic);
     } else if (outdated != NULL) {
         register_again(c, outdated);

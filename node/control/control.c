@@ -37,6 +37,7 @@ static void on_tick(void *data, uint64_t now_ms)
         members_tick(c);
         missing_tick(c, now_ms);
         evacuate_tick(c, now_ms);
+        default_replicas_tick(c, now_ms);
         reconcile_tick(c, now_ms);
         replace_tick(c, now_ms);
         moves_tick(c, now_ms);

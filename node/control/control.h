@@ -39,7 +39,7 @@ int control_check_capacity(const struct control *c, uint64_t partitions, uint64_
 /* The memory that it counts for the present partitions on each node. *@max_bytes is its limit, or 0. */
 uint64_t control_partition_memory(const struct control *c, uint64_t *max_bytes);
 /* Make a command that creates the coordinators' @count internal groups, spread over the known nodes like partitions,
- * with up to CONTROL_COORDINATOR_REPLICAS replicas each. Errors: ERR_NOMEM, ERR_LEADER_NOT_READY (too few nodes are
+ * with up to METADATA_INTERNAL_REPLICAS replicas each. Errors: ERR_NOMEM, ERR_LEADER_NOT_READY (too few nodes are
  * alive). */
 int control_place_coordinators(struct control *c, uint32_t count, Cairn__Command__MetadataCommand **out) MUST_USE;
 

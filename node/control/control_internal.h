@@ -53,6 +53,17 @@ void evacuate_tick(struct control *c, uint64_t now_ms);
 /* Whether the cluster began the move of @p for nodes that are back by now, or that stay after all. */
 bool evacuate_needless(const struct control *c, const struct metadata_partition *p);
 
+/* ---- default_replicas.c: adds the replicas that a small cluster could not give, on the metadata's leader ----- */
+
+struct default_replicas {
+    uint64_t complete_revision; /* of the metadata, at which no partition lacked any */
+    uint64_t next_ms;
+    bool proposing;
+    struct cluster_proposal proposal;
+};
+
+void default_replicas_tick(struct control *c, uint64_t now_ms);
+
 /* ---- reconcile.c: makes local groups match the metadata ------------------------------------------------------ */
 
 enum local_state {
@@ -276,6 +287,7 @@ struct control {
     struct list copies; /* struct copy_op under way */
     struct missing missing;
     struct evacuate evacuate;
+    struct default_replicas default_replicas;
     struct moves moves;
     struct reserve reserve;
     struct balance balance;

@@ -42,6 +42,5 @@
 #define CONTROL_PARTITION_BYTES (1u << 10) /* ... and that each node needs for each partition of the cluster */
 #define CONTROL_FORGET_MS 5000 /* how often to look for offsets of deleted topics, if anything has changed */
 /* replicas of each internal group of the coordinators, or one per node if there are fewer nodes */
-#define CONTROL_COORDINATOR_REPLICAS 3
 
 #endif

@@ -225,14 +225,18 @@ int control_place_topic(struct control *c, const char *name, uint32_t partitions
     if (partitions == 0) {
         partitions = c->default_partitions > 0 ? c->default_partitions : 1;
     }
+    uint32_t default_replicas = 0;
     if (replication == 0) {
-        /* The default is meant for a full cluster. A smaller one uses as many replicas as it has nodes. */
+        /* The default is meant for a full cluster. A smaller one begins with as many replicas as it has nodes. */
         n = metadata_fsm_nodes_staying(c->metadata);
         replication = (uint32_t)cluster_config_number(c->metadata, CLUSTER_CONFIG_REPLICATION_FACTOR);
         if (replication == 0) {
             replication = c->default_replication > 0 ? c->default_replication : 3;
         }
-        replication = replication > n && n > 0 ? n : replication;
+        if (replication > n && n > 0) {
+            default_replicas = replication;
+            replication = n;
+        }
     }
     rv = check(c, name, partitions, replication, text);
     if (rv != 0) {
@@ -243,6 +247,7 @@ int control_place_topic(struct control *c, const char *name, uint32_t partitions
         snprintf(text, ERRMSG_SIZE, "out of memory");
         return ERR_NOMEM;
     }
+    command->create_topic->default_replicas = default_replicas;
     rv = add_partitions(command->create_topic->partitions, &command->create_topic->n_partitions, partitions,
                         current_load(c, NULL), replication, salt);
     if (rv != 0) {
@@ -343,7 +348,7 @@ int control_place_coordinators(struct control *c, uint32_t count, Cairn__Command
     Cairn__Command__CreateCoordinators *create = calloc(1, sizeof *create);
     uint64_t salt = env_random(c->env);
     load.n = placement_gather(c, load.nodes);
-    uint32_t replication = load.n < CONTROL_COORDINATOR_REPLICAS ? load.n : CONTROL_COORDINATOR_REPLICAS;
+    uint32_t replication = load.n < METADATA_INTERNAL_REPLICAS ? load.n : METADATA_INTERNAL_REPLICAS;
 
     if (command == NULL || create == NULL) {
         free(command);

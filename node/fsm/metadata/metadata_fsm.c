@@ -517,6 +517,7 @@ static uint32_t digest_topic(uint32_t crc, const struct metadata_topic *t)
     crc = metadata_mirroring_digest(&t->mirroring, crc);
     crc = topic_erasures_digest(t, crc);
     crc = partition_hold_digest(t, crc);
+    crc = t->default_replicas == 0 ? crc : crc32c(crc, &t->default_replicas, sizeof t->default_replicas);
     crc = uuid_is_nil(&t->origin_id) ? crc : crc32c(crc, &t->origin_id, sizeof t->origin_id);
     crc = t->restored_by == 0 ? crc : crc32c(crc, &t->restored_by, sizeof t->restored_by);
     crc = t->tiering.epoch == 0 ? crc : crc32c(crc, &t->tiering.epoch, sizeof t->tiering.epoch);

@@ -35,6 +35,7 @@
 #define METADATA_TOPICS_MAX 100000u
 #define METADATA_PARTITIONS_MAX 10000u /* per topic */
 #define METADATA_REPLICAS_MAX 7        /* per partition */
+#define METADATA_INTERNAL_REPLICAS 3   /* of the coordinators and the audit topic */
 #define METADATA_LISTED_MAX 14         /* per partition that moves: its old replicas and its new ones */
 #define METADATA_LISTENERS_MAX 8       /* per node */
 #define METADATA_CONFIGS_MAX 64        /* set per topic */
@@ -162,6 +163,9 @@ struct metadata_topic {
     struct uuid id;
     uint32_t n_partitions;
     uint32_t replication;
+    /* It was created with fewer only for lack of nodes, and gets so many as they join. 0: it had enough from the start,
+     * or somebody has chosen a number. */
+    uint32_t default_replicas;
     struct metadata_partition *partitions;
     struct metadata_setting configs[METADATA_CONFIGS_MAX];
     uint32_t n_configs;

@@ -3,6 +3,7 @@
  * until the leader has reported that, because its node deletes the data of a replica that is not listed. */
 #include <string.h>
 
+#include "node/fsm/cluster_features.h"
 #include "node/fsm/metadata/metadata_disk_moves.h"
 #include "node/fsm/metadata/metadata_state.h"
 #include "proto/base/mutant.h"
@@ -52,6 +53,17 @@ bool metadata_disk_move_needs(const struct metadata_partition *p, uint32_t node,
         lacks_voter |= count_marked && r->renew && r != own;
     }
     return lacks_voter && own != NULL && !own->adding && metadata_partition_origin(p, origin) == 3;
+}
+
+void metadata_expect_replicas(const struct metadata_fsm *m, struct metadata_topic *t, uint32_t replicas)
+{
+    if (t == metadata_fsm_coordinators(m) || strcmp(t->name, METADATA_AUDIT_TOPIC) == 0) {
+        replicas = METADATA_INTERNAL_REPLICAS;
+    }
+    if (m->cluster_version >= SAFE_DEFAULTS_VERSION && t->replication < replicas && replicas <= METADATA_REPLICAS_MAX &&
+        !MUTANT(DEFAULT_REPLICAS_FORGOTTEN)) {
+        t->default_replicas = replicas;
+    }
 }
 
 uint64_t metadata_fsm_issued(const struct metadata_fsm *m)
@@ -144,6 +156,9 @@ static void aim(struct metadata_fsm *m, const Cairn__Command__PartitionMove *mov
     uint32_t n = 0;
 
     metadata_partition_changing(m, p);
+    if (!move->by_default && move->n_nodes != metadata_partition_wanted(p) && !MUTANT(DEFAULT_REPLICAS_BEAT_OPERATOR)) {
+        p->topic->default_replicas = 0; /* somebody has chosen a number */
+    }
     for (size_t i = 0; i < move->n_nodes; i++) {
         const struct metadata_node *node = metadata_find_node(m, move->nodes[i]);
         struct metadata_replica *r = replica_on(p, node);

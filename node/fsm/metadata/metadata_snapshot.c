@@ -133,6 +133,7 @@ static int put_topic(const struct metadata_topic *t, bool coordinators, struct s
     topic.topic_id = uuid_bytes(&t->id);
     topic.partitions = t->n_partitions;
     topic.replication = t->replication;
+    topic.default_replicas = t->default_replicas;
     topic.created_index = t->created_index;
     topic.configs = pointers;
     topic.n_configs = t->n_configs;

@@ -105,7 +105,7 @@ static int take_topic(struct metadata_fsm *m, const Cairn__State__MetadataTopic 
 
     if (m->restoring.topic != NULL || from->partitions == 0 || from->partitions > partitions_max ||
         strlen(from->name) > METADATA_NAME_MAX || from->n_configs > METADATA_CONFIGS_MAX || from->replication == 0 ||
-        from->replication > METADATA_REPLICAS_MAX) {
+        from->replication > METADATA_REPLICAS_MAX || from->default_replicas > METADATA_REPLICAS_MAX) {
         return ERR_MALFORMED;
     }
     item = calloc(1, sizeof *item);
@@ -137,6 +137,7 @@ static int take_topic(struct metadata_fsm *m, const Cairn__State__MetadataTopic 
     }
     snprintf(t->name, sizeof t->name, "%s", from->name);
     t->replication = from->replication;
+    t->default_replicas = from->default_replicas;
     t->created_index = from->created_index;
     t->restored_by = from->restored_by;
     (void)get_uuid(&from->origin_id, &t->origin_id);

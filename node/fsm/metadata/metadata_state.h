@@ -128,6 +128,8 @@ int metadata_add_node(struct metadata_fsm *m, const Cairn__Command__RegisterNode
 
 void metadata_node_free(struct metadata_node *n);
 int metadata_add_tombstone(struct metadata_fsm *m, uint32_t node, const struct uuid *disk_id) MUST_USE; /* ERR_NOMEM */
+/* Set t->default_replicas if @t has fewer than @replicas. Internal topics have their own number. */
+void metadata_expect_replicas(const struct metadata_fsm *m, struct metadata_topic *t, uint32_t replicas);
 /* @n has a new disk. Its replicas get empty successors. */
 void metadata_renew_replicas(struct metadata_fsm *m, const struct metadata_node *n, uint64_t index);
 void metadata_mark_substitutes(struct metadata_fsm *m); /* after each command that adds or changes a node */

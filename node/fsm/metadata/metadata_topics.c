@@ -411,6 +411,7 @@ int metadata_apply_create_topic(struct metadata_fsm *m, const Cairn__Command__Me
         place_partition(m, t, i, m->group_next++, c->partitions[i]);
     }
     take_origin(m, t, &c->origin_id);
+    metadata_expect_replicas(m, t, c->default_replicas);
     if (c->restored != NULL && restore_job_add_topic(m, t, c->restored) != 0) {
         metadata_topic_free(item);
         return ERR_NOMEM;
@@ -494,7 +495,9 @@ int metadata_apply_create_coordinators(struct metadata_fsm *m, const Cairn__Comm
     for (uint32_t i = 0; i < t->n_partitions; i++) {
         place_partition(m, t, i, METADATA_COORDINATOR_GROUP_FIRST + i, c->groups[i]);
     }
-    return link_coordinators(m, item);
+    int rv = link_coordinators(m, item);
+    metadata_expect_replicas(m, t, 0);
+    return rv;
 }
 
 /* ---- alter ------------------------------------------------------------------------------------------------------- */

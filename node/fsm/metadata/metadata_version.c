@@ -23,7 +23,13 @@ static void raise(struct metadata_fsm *m, uint32_t version)
             m->nodes[i]->is_substitute = metadata_is_substitute(m, m->nodes[i]);
         }
     }
+    bool begins_safe_defaults = m->cluster_version < SAFE_DEFAULTS_VERSION && version >= SAFE_DEFAULTS_VERSION;
     m->cluster_version = version > m->cluster_version ? version : m->cluster_version;
+    if (begins_safe_defaults) { /* only internal topics are known to have no explicit number of replicas */
+        metadata_for_each_partition (p, m) {
+            metadata_expect_replicas(m, p->topic, 0);
+        }
+    }
 }
 
 uint32_t metadata_fsm_version(const struct metadata_fsm *m)

@@ -14,7 +14,6 @@
 #include "proto/record/record_builder.h"
 
 #define PARTITIONS 2
-#define REPLICAS 3
 #define BATCH_MAX_BYTES (512u << 10)
 #define QUEUE_MAX_BYTES (4u << 20) /* for each partition; beyond it, events are only log lines */
 #define GATHER_MS 50
@@ -166,7 +165,7 @@ static void create_topic(struct task *t)
         (struct metadata_setting){strcpy(r->words[4], "message.timestamp.type"), strcpy(r->words[5], "LogAppendTime")};
     r->creation = (struct service_topic){.name = SERVICE_AUDIT_TOPIC,
                                          .partitions = PARTITIONS,
-                                         .replication = MIN(metadata_fsm_nodes(m), REPLICAS),
+                                         .replication = MIN(metadata_fsm_nodes(m), METADATA_INTERNAL_REPLICAS),
                                          .configs = r->configs,
                                          .n_configs = 3,
                                          .done = create_topic_done};

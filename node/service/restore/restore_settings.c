@@ -415,6 +415,7 @@ int restore_next_topic(struct restore_step *step)
                                  &placed, step->text);
     if (rv == 0) {
         avoid_full_logs(step, t, placed->create_topic);
+        placed->create_topic->default_replicas = MAX(t->replication, t->default_replicas);
         rv = propose_topic(step, t, &id, placed);
         cairn__command__metadata_command__free_unpacked(placed, NULL);
     }
