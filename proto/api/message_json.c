@@ -66,6 +66,7 @@ static const struct shape shapes[] = {
     {OF(erase_response), "unreadable_index", NULL, HIDDEN},
     {OF(erase_response), "disks_index", NULL, HIDDEN},
     {OF(erase_response), "request", NULL, HIDDEN},
+    {OF(erase_response), "has_version_15", NULL, HIDDEN},
     {OF(erasure_result), "first_group", NULL, HIDDEN},
     {OF(erasure_result), "since", NULL, HIDDEN},
     {OF(erasure_result), "index", NULL, HIDDEN},

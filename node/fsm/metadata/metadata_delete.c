@@ -97,6 +97,7 @@ static int purge(struct metadata_fsm *m, struct topic_item *item)
         metadata_unlink_group(m, t->partitions[i].group);
     }
     metadata_changes_add_topic(m, t);
+    metadata_erasure_note_purge(m);
     metadata_topic_free(item);
     return rv;
 }

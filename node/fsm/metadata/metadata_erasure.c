@@ -139,6 +139,14 @@ int metadata_erasure_check_deadline(const struct metadata_fsm *m, const struct m
 
 /* ---- commands ---- */
 
+void metadata_erasure_note_purge(struct metadata_fsm *m)
+{
+    if (m->erasure.purged_ms == 0 && metadata_fsm_version(m) >= SAFE_DEFAULTS_VERSION &&
+        !MUTANT(PURGE_HAS_NO_DEADLINE)) {
+        m->erasure.purged_ms = m->entry_time_ms;
+    }
+}
+
 /* Replicas become clean only for the newest round, so repeated requests would never let one end. Therefore a hurried
  * round is not replaced. A request waits for it, with a time that is later than the round's beginning. The records of
  * new keys become unreadable meanwhile, by due_index. Before that existed, new keys replaced the round. */
@@ -166,6 +174,8 @@ static void begin_round(struct metadata_fsm *m, const Cairn__Native__ChangeErasu
     round.time_ms = metadata_erasure_time_ms(m, c->time_ms);
     round.group_end = m->group_next;
     round.hurried = e->wanted_ms != 0;
+    round.purged_ms = e->purged_ms;
+    e->purged_ms = 0;
     if (round.time_ms >= e->wanted_ms) {
         e->wanted_ms = 0;
     }
@@ -286,7 +296,9 @@ static int accept_keys(struct metadata_fsm *m, const Cairn__Native__ChangeErasur
             struct erasure_load load = erasure_results_load(e, r, e->newest.id);
             is_half_full = is_half_full || 2 * load.requests > ERASE_PENDING_REQUESTS_MAX ||
                            2 * load.keys > ERASE_PENDING_KEYS_MAX || 2 * load.spellings > ERASE_PENDING_SPELLINGS_MAX;
-            e->due_index = cluster_config_number(m, CLUSTER_CONFIG_ERASE_DEADLINE_MS) == 0 ? index : e->due_index;
+            if (c->at_once || cluster_config_number(m, CLUSTER_CONFIG_ERASE_DEADLINE_MS) == 0) {
+                e->due_index = index;
+            }
         }
     }
     if (is_half_full) {
@@ -364,7 +376,8 @@ Cairn__Native__ErasureState *metadata_erasure_encode(const struct metadata_erasu
     message->whole_bucket = e->n_held > 0 && e->whole_bucket.id != 0 ? &out->copy.whole_bucket : NULL;
     message->due_index = e->due_index;
     message->unnumbered_index = e->unnumbered_index;
-    return e->newest.id != 0 || e->keys_index != 0 ? message : NULL;
+    message->purged_ms = e->purged_ms;
+    return e->newest.id != 0 || e->keys_index != 0 || e->purged_ms != 0 ? message : NULL;
 }
 
 static ErasureRound restore_round(const ErasureRound *from)
@@ -400,6 +413,7 @@ int metadata_erasure_restore(struct metadata_erasure *e, const Cairn__Native__Er
     e->whole_bucket = restore_round(from->whole_bucket);
     e->due_index = from->due_index;
     e->unnumbered_index = from->unnumbered_index;
+    e->purged_ms = from->purged_ms;
     return 0;
 }
 

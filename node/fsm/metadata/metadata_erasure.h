@@ -33,6 +33,7 @@ struct metadata_erasure {
     ErasureRound whole_bucket;
     uint64_t due_index;
     uint64_t unnumbered_index;
+    int64_t purged_ms;
     ErasureResult **results; /* oldest first */
     uint32_t n_results;
 };
@@ -54,6 +55,7 @@ int metadata_erasure_check_deadline(const struct metadata_fsm *m, const struct m
                                     char *text);
 
 /* For the state machine itself. */
+void metadata_erasure_note_purge(struct metadata_fsm *m);
 struct metadata_erasure_message {
     Cairn__Native__ErasureState message;
     struct metadata_erasure copy;

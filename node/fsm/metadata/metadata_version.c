@@ -30,6 +30,9 @@ static void raise(struct metadata_fsm *m, uint32_t version)
             metadata_expect_replicas(m, p->topic, 0);
         }
     }
+    if (begins_safe_defaults && m->deleted != NULL) {
+        metadata_erasure_note_purge(m);
+    }
 }
 
 uint32_t metadata_fsm_version(const struct metadata_fsm *m)

@@ -6,6 +6,7 @@
 
 #include "node/fsm/metadata/metadata_state.h"
 #include "proto/base/crc32c.h"
+#include "proto/base/mutant.h"
 #include "proto/native/erased_keys.h"
 #include "proto/native/merge.h"
 
@@ -102,10 +103,10 @@ void topic_erasures_drop_unapplied(struct metadata_topic *t, uint64_t request, b
     keep_first_unapplied(t, n);
 }
 
-/* Whether @c confirms the item at @i, or erases its key again. */
+/* Whether @c names the item at @i. */
 static bool settles(const Cairn__Native__ChangeErasure *c, const Cairn__Native__UnappliedErasures *u, size_t i)
 {
-    if (c->step == CAIRN__NATIVE__ERASURE_STEP__ERASURE_CONFIRM) {
+    if (c->step == CAIRN__NATIVE__ERASURE_STEP__ERASURE_CONFIRM && c->checksums == NULL) {
         return c->request == 0 || c->request == u->requests[i];
     }
     for (size_t k = 0; k < c->checksums->n_values; k++) {
@@ -175,6 +176,9 @@ static int add_keys(struct metadata_topic *t, const Cairn__Native__ChangeErasure
 int topic_erasures_update(struct metadata_fsm *m, const Cairn__Native__ChangeErasure *c, uint64_t index)
 {
     bool has_keys = c->checksums != NULL && metadata_fsm_version(m) >= ERASED_KEYS_VERSION;
+    /* Many keys share a checksum. So now the client confirms them, after it has found no other such key in the topic.
+     */
+    bool keys_settle = metadata_fsm_version(m) < SAFE_DEFAULTS_VERSION || MUTANT(ERASURE_SETTLED_BY_CHECKSUM);
     int rv = 0;
 
     list_for_each (pos, &m->topics) {
@@ -188,7 +192,9 @@ int topic_erasures_update(struct metadata_fsm *m, const Cairn__Native__ChangeEra
         }
         for (size_t i = 0; has_keys && rv == 0 && i < c->checksums->n_topics; i++) {
             if (strcmp(c->checksums->topics[i], t->name) == 0) {
-                settle_unapplied(t, c);
+                if (keys_settle) {
+                    settle_unapplied(t, c);
+                }
                 rv = add_keys(t, c, index);
                 break;
             }

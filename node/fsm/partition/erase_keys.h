@@ -12,6 +12,8 @@
 #define ERASE_PENDING_SPELLINGS_MAX 2000000u
 #define ERASE_PENDING_REQUESTS_MAX 1000u
 
+struct record;
+
 struct erase_hash {
     uint64_t words[2];
 };
@@ -25,8 +27,13 @@ struct erase_keys {
 };
 
 struct erase_hash erase_keys_hash(const uint64_t secret[2], const void *key, size_t size);
+/* The hash that matches @key only in records whose headers name the topic @origin (proto/record/record_origin.h). */
+struct erase_hash erase_keys_hash_of_copy(const uint64_t secret[2], const void *origin, size_t origin_size,
+                                          const void *key, size_t size);
 void erase_keys_sort(struct erase_keys *keys);
 /* @keys must be sorted. A @size below 0 is a record without a key, which never matches. */
 bool erase_keys_match(const struct erase_keys *keys, const void *key, int32_t size);
+/* The same for a record, by both kinds of hashes. */
+bool erase_keys_match_record(const struct erase_keys *keys, const struct record *record);
 
 #endif

@@ -43,19 +43,27 @@ bool erasure_has_room(const struct partition_erasure *e, const struct erase_keys
     return e->n_requests < ERASE_PENDING_REQUESTS_MAX && e->n_keys + keys->n <= ERASE_PENDING_KEYS_MAX;
 }
 
-static bool covers(const struct erase_request *r, int64_t offset, const void *key, int32_t size)
+static bool covers(const struct erase_request *r, const struct record *record)
 {
-    return (offset < r->end || MUTANT(ERASE_IGNORES_END)) && erase_keys_match(&r->keys, key, size);
+    return (record->offset < r->end || MUTANT(ERASE_IGNORES_END)) && erase_keys_match_record(&r->keys, record);
 }
 
-bool erasure_covers(const struct partition_erasure *e, int64_t offset, const void *key, int32_t size)
+bool erasure_covers(const struct partition_erasure *e, const struct record *record)
 {
     for (uint32_t i = 0; i < e->n_requests; i++) {
-        if (covers(&e->requests[i], offset, key, size)) {
+        if (covers(&e->requests[i], record)) {
             return true;
         }
     }
     return false;
+}
+
+bool erasure_has_key(const struct partition_erasure *e, const struct record *record)
+{
+    struct record first = *record;
+
+    first.offset = -1;
+    return erasure_covers(e, &first);
 }
 
 /* Readers of a compacted topic need the tombstone, so the round waits until it expires. Only a round or a count tells
@@ -67,8 +75,7 @@ bool erasure_removes(const struct partition_erasure *e, const struct record *rec
         bool has_round = MUTANT(ERASE_TAKES_LATER_TOMBSTONES) ? erasure_has_active_keys(e) : r->round != 0;
         bool takes_tombstones = r->state == ERASE_COUNTED || r->state == ERASE_RESTORED || (has_round && !e->compacts);
         if ((r->state != ERASE_UNCOUNTED || MUTANT(ERASE_BEFORE_COUNT)) &&
-            (record->value_length >= 0 || takes_tombstones) &&
-            covers(r, record->offset, record->key, record->key_length)) {
+            (record->value_length >= 0 || takes_tombstones) && covers(r, record)) {
             return true;
         }
     }
@@ -232,10 +239,9 @@ void erasure_count(struct partition_erasure *e, const struct record *record)
 {
     for (uint32_t i = 0; i < e->n_requests && (record->value_length >= 0 || !e->compacts); i++) {
         struct erase_request *r = &e->requests[i];
-        bool is_new = r->state == ERASE_UNCOUNTED && covers(r, record->offset, record->key, record->key_length);
+        bool is_new = r->state == ERASE_UNCOUNTED && covers(r, record);
         for (const struct erase_request *earlier = e->requests; is_new && earlier < r; earlier++) {
-            is_new = earlier->keys.request != r->keys.request ||
-                     !covers(earlier, record->offset, record->key, record->key_length);
+            is_new = earlier->keys.request != r->keys.request || !covers(earlier, record);
         }
         r->records += is_new;
     }

@@ -74,8 +74,9 @@ const struct partition_erasure *partition_fsm_erasure(const struct partition_fsm
 /* NULL: no request with the secret of @keys is pending. */
 const struct erase_request *erasure_find(const struct partition_erasure *e, const struct erase_keys *keys);
 bool erasure_has_room(const struct partition_erasure *e, const struct erase_keys *keys); /* else the command is void */
-/* Whether the record with this offset and key is to be erased. With the offset -1: whether a request has the key. */
-bool erasure_covers(const struct partition_erasure *e, int64_t offset, const void *key, int32_t size);
+/* Whether @record is to be erased, and whether it would be if it were older than all requests. */
+bool erasure_covers(const struct partition_erasure *e, const struct record *record);
+bool erasure_has_key(const struct partition_erasure *e, const struct record *record);
 bool erasure_matches_nothing(const struct partition_fsm *p, const struct erase_request *r); /* on any replica */
 /* Whether a pass removes it. */
 bool erasure_removes(const struct partition_erasure *e, const struct record *record);

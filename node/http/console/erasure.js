@@ -22,7 +22,7 @@ function details(e) {
   }
   const isUnderWay = e.round > e.disks_round || (e.has_bucket && e.round > e.bucket_round)
   return html`<div class="panel pad apart">${facts([
-    ['Deadline', e.deadline_ms ? seconds(e.deadline_ms / 1000) : 'None'],
+    ['Deadline', e.deadline_ms ? [seconds(e.deadline_ms / 1000), e.deadline_is_default ? ', only for purged topics and erased keys' : ''] : 'None'],
     ['Disks', before(e.disks_ms)], e.has_bucket && ['Bucket', before(e.bucket_ms)], ['Hashes of once.by', before(e.once_ms)],
     ...e.held_topics?.length > 0 ? [['Held by', e.held_topics.join(', ')], ['Disks, other topics', before(e.other_disks_ms)],
       e.has_bucket && ['Bucket, other topics', before(e.other_bucket_ms)], ['Hashes, other topics', before(e.other_once_ms)]] : [],

@@ -91,6 +91,14 @@ static inline int64_t erase_deadline_ms(const struct service *s)
     return cluster_config_number(service_metadata(s), CLUSTER_CONFIG_ERASE_DEADLINE_MS);
 }
 
+/* erase_default.c: the deadline for purged topics and erased keys, while erase.deadline.ms is not set. */
+int64_t erase_default_deadline_ms(const struct service *s); /* 0: it does not apply */
+int64_t erase_default_round_ms(const struct service *s);    /* when a round for purged topics is due; 0: none is */
+bool erase_default_round_is_due(const struct service *s);
+/* Since when something has waited to leave the place whose newest complete round is @complete. 0: nothing has. */
+int64_t erase_default_since_ms(const struct service *s, const ErasureRound *complete);
+int64_t erase_default_bucket_deadline_ms(const struct service *s);
+
 /* erase_status.c */
 void erase_items_add(struct erase_items *list, const char *kind, uint32_t node, const char *name, const char *format,
                      ...) __attribute__((format(printf, 5, 6)));
@@ -153,6 +161,10 @@ bool erase_gets_timers(const struct metadata_fsm *m, const Cairn__Native__EraseR
 bool erase_names_topic(const Cairn__Native__EraseRequest *request, const struct metadata_topic *t);
 void erase_find_copies(const struct metadata_fsm *m, const Cairn__Native__EraseRequest *request,
                        struct erase_items *copies);
+/* Returns the items of @copies, and one for each retry or dead-letter topic that is not in @request. There can be any
+ * number of these. They borrow from the metadata. NULL: the task has no memory. */
+Cairn__Native__ErasureItem **erase_add_failure_topics(struct task *t, const Cairn__Native__EraseRequest *request,
+                                                      const struct erase_items *copies, size_t *n);
 void erase_find_standbys(Cairn__Native__NodeCensus *const *nodes, uint32_t n, struct erase_items *copies);
 
 #endif

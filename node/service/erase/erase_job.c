@@ -91,11 +91,12 @@ static void begin_round(struct task *t)
     int64_t deadline_ms = erase_deadline_ms(t->service);
     int64_t now_ms = service_wall_ms(t->service);
     bool is_idle = e->disks.id == e->newest.id;
-    bool is_requested = e->wanted_ms > e->newest.began_ms || (deadline_ms == 0 && e->keys_index > e->newest.id);
+    bool has_new_keys = deadline_ms == 0 && e->keys_index > e->newest.id;
+    bool is_requested = e->wanted_ms > e->newest.began_ms || has_new_keys;
     bool is_wanted =
         e->wanted_ms != 0 && metadata_erasure_time_ms(service_metadata(t->service), now_ms) >= e->wanted_ms;
     /* A round that began in the future had a wrong clock. */
-    bool is_due = llabs(now_ms - e->newest.began_ms) >= deadline_ms / 2;
+    bool is_due = deadline_ms != 0 && llabs(now_ms - e->newest.began_ms) >= deadline_ms / 2;
 
     list_for_each (pos, metadata_fsm_restorable_topics(service_metadata(t->service))) {
         const struct metadata_topic *topic = list_entry(pos, struct metadata_topic, link);
@@ -106,9 +107,9 @@ static void begin_round(struct task *t)
         }
     }
     bool is_new_deadline = deadline_ms != 0 && e->deadline_since_ms == 0; /* it counts even if this round never ends */
-    if (is_idle && is_requested) {
+    if ((is_idle && is_requested) || (has_new_keys && !e->newest.hurried)) {
         erase_record(t, ERASURE_STEP(NOW), 0, 0);
-    } else if (is_new_deadline || (is_idle && (is_wanted || (deadline_ms != 0 && is_due)))) {
+    } else if (is_new_deadline || (is_idle && (is_wanted || is_due || erase_default_round_is_due(t->service)))) {
         erase_record(t, ERASURE_STEP(BEGIN), 0, 0);
     }
 }
@@ -233,7 +234,7 @@ static uint64_t has_work(struct service *s, uint64_t key)
     const struct metadata_erasure *e = erase_state(s);
 
     return erase_deadline_ms(s) != 0 || e->n_rounds > 0 || e->n_held > 0 || e->wanted_ms != 0 ||
-           e->keys_index > e->newest.id;
+           e->keys_index > e->newest.id || erase_default_round_is_due(s);
 }
 
 static void notice_new_round(struct job *job)

@@ -49,7 +49,8 @@ static void shard_polled(struct task *t, void *data)
 static int64_t time_left_ms(const struct service *s, int64_t part)
 {
     const ErasureRound *newest = &erase_state(s)->newest;
-    int64_t allowed_ms = newest->hurried ? 0 : erase_deadline_ms(s) / part;
+    int64_t deadline_ms = MAX(erase_deadline_ms(s), erase_default_deadline_ms(s));
+    int64_t allowed_ms = newest->hurried ? 0 : deadline_ms / part;
 
     return allowed_ms - llabs(service_wall_ms(s) - newest->began_ms);
 }

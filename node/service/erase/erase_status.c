@@ -5,6 +5,7 @@
 #include <string.h>
 #include <sys/param.h>
 
+#include "node/fsm/cluster_features.h"
 #include "node/service/backup/backup_bucket.h"
 #include "node/service/erase/erase_internal.h"
 #include "node/service/mirror/mirror_readiness.h"
@@ -65,6 +66,31 @@ static int64_t bucket_expected_ms(const struct metadata_erasure *e, const Cairn_
     return status->now_ms + status->bucket_wait_ms;
 }
 
+/* INT64_MAX: nothing is due in that place. */
+static void set_due_times(const struct metadata_erasure *e, int64_t disks_due_ms, int64_t bucket_due_ms,
+                          Cairn__Native__EraseResponse *r)
+{
+    int64_t margin_ms = r->deadline_ms / MARGIN_PART;
+    int64_t due_ms = r->has_bucket ? MIN(disks_due_ms, bucket_due_ms) : disks_due_ms;
+
+    r->due_ms = due_ms != INT64_MAX ? due_ms : 0;
+    r->late =
+        r->now_ms + margin_ms > disks_due_ms || (r->has_bucket && bucket_expected_ms(e, r) + margin_ms > bucket_due_ms);
+}
+
+static void set_default_deadline(const struct service *s, Cairn__Native__EraseResponse *r)
+{
+    const struct metadata_erasure *e = erase_state(s);
+    int64_t disks_since_ms = erase_default_since_ms(s, &e->disks);
+    int64_t bucket_since_ms = erase_default_since_ms(s, &e->bucket);
+
+    r->deadline_is_default = true;
+    r->deadline_ms = erase_default_deadline_ms(s);
+    r->next_round_ms = erase_default_round_ms(s);
+    set_due_times(e, disks_since_ms != 0 ? disks_since_ms + r->deadline_ms : INT64_MAX,
+                  bucket_since_ms != 0 ? bucket_since_ms + erase_default_bucket_deadline_ms(s) : INT64_MAX, r);
+}
+
 Cairn__Native__EraseResponse service_erase_status(const struct service *s)
 {
     Cairn__Native__EraseResponse r = CAIRN__NATIVE__ERASE_RESPONSE__INIT;
@@ -93,14 +119,13 @@ Cairn__Native__EraseResponse service_erase_status(const struct service *s)
     r.round = e->newest.id;
     r.round_began_ms = e->newest.began_ms;
     r.keys_pending = e->keys_index > disks->id;
+    r.has_version_15 = metadata_fsm_version(service_metadata(s)) >= SAFE_DEFAULTS_VERSION;
     if (e->deadline_since_ms != 0) {
-        int64_t disks_due_ms = MAX(disks->time_ms, e->deadline_since_ms) + r.deadline_ms;
-        int64_t bucket_due_ms = MAX(bucket->time_ms, e->deadline_since_ms) + r.deadline_ms;
-        int64_t margin_ms = r.deadline_ms / MARGIN_PART;
         r.next_round_ms = e->newest.began_ms + r.deadline_ms / 2;
-        r.due_ms = r.has_bucket ? MIN(disks_due_ms, bucket_due_ms) : disks_due_ms;
-        r.late = r.now_ms + margin_ms > disks_due_ms ||
-                 (r.has_bucket && bucket_expected_ms(e, &r) + margin_ms > bucket_due_ms);
+        set_due_times(e, MAX(disks->time_ms, e->deadline_since_ms) + r.deadline_ms,
+                      MAX(bucket->time_ms, e->deadline_since_ms) + r.deadline_ms, &r);
+    } else if (erase_default_deadline_ms(s) != 0) {
+        set_default_deadline(s, &r);
     }
     if (e->wanted_ms != 0) {
         r.next_round_ms = MIN(e->wanted_ms, r.now_ms);

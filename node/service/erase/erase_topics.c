@@ -129,7 +129,21 @@ static void find_deleted_copies(const struct metadata_fsm *m, const Cairn__Nativ
     }
 }
 
-/* It names the topics of all groups, because only their coordinators know what they read. The command asks them. */
+static bool is_restored_copy(const struct metadata_fsm *m, const Cairn__Native__EraseRequest *request,
+                             const struct metadata_topic *t)
+{
+    struct uuid origin = metadata_topic_origin(t);
+
+    for (size_t i = 0; t->restored_by != 0 && i < request->n_topics; i++) {
+        const struct metadata_topic *named = metadata_fsm_topic_named(m, request->topics[i]);
+        struct uuid other = named != NULL ? metadata_topic_origin(named) : (struct uuid){0};
+        if (uuid_equal(&origin, &other)) {
+            return true;
+        }
+    }
+    return false;
+}
+
 void erase_find_copies(const struct metadata_fsm *m, const Cairn__Native__EraseRequest *request,
                        struct erase_items *copies)
 {
@@ -147,15 +161,41 @@ void erase_find_copies(const struct metadata_fsm *m, const Cairn__Native__EraseR
             }
         } else if (target != NULL && erase_names_topic(request, target)) {
             erase_items_add(copies, "schedule", 0, t->name, "it schedules records for %s", target->name);
-        } else if (queue_usable_topic(m, t->name) == NULL) {
-            continue;
-        } else if (ends_with(t->name, QUEUE_RETRY_SUFFIX) || ends_with(t->name, QUEUE_FAILED_SUFFIX)) {
-            erase_items_add(copies, "retry", 0, t->name, "it has a group's retries, if that has read these topics");
-        } else {
-            erase_items_add(copies, "dead_letters", 0, t->name,
-                            "it has a group's dead letters, if that has read these topics");
+        } else if (is_restored_copy(m, request, t)) {
+            erase_items_add(copies, "restored", 0, t->name, "it was restored from a backup of one of these topics");
         }
     }
+}
+
+/* It names the topics of all groups, because any group may have read the request's topics at some time. */
+Cairn__Native__ErasureItem **erase_add_failure_topics(struct task *t, const Cairn__Native__EraseRequest *request,
+                                                      const struct erase_items *copies, size_t *n)
+{
+    const struct metadata_fsm *m = service_metadata(t->service);
+    size_t room = copies->n + metadata_fsm_topic_count(m) + 1;
+    Cairn__Native__ErasureItem **list = (Cairn__Native__ErasureItem **)task_alloc(t, room, sizeof *list);
+    Cairn__Native__ErasureItem *items = task_alloc(t, room, sizeof *items);
+
+    if (list == NULL || items == NULL) {
+        return NULL;
+    }
+    for (*n = 0; *n < copies->n; (*n)++) {
+        list[*n] = copies->list[*n];
+    }
+    list_for_each (pos, metadata_fsm_topics(m)) {
+        const struct metadata_topic *topic = list_entry(pos, struct metadata_topic, link);
+        if (queue_usable_topic(m, topic->name) == NULL || erase_names_topic(request, topic)) {
+            continue;
+        }
+        bool has_retries = ends_with(topic->name, QUEUE_RETRY_SUFFIX) || ends_with(topic->name, QUEUE_FAILED_SUFFIX);
+        Cairn__Native__ErasureItem *item = &items[*n];
+        cairn__native__erasure_item__init(item);
+        item->kind = (char *)(uintptr_t)(has_retries ? "retry" : "dead_letters");
+        item->name = (char *)(uintptr_t)topic->name;
+        item->text = (char *)(uintptr_t)"it has a group's retries or dead letters, if that has read these topics";
+        list[(*n)++] = item;
+    }
+    return list;
 }
 
 void erase_find_standbys(Cairn__Native__NodeCensus *const *nodes, uint32_t n, struct erase_items *copies)

@@ -6,10 +6,12 @@
 #include <string.h>
 #include <sys/param.h>
 
+#include "node/fsm/cluster_features.h"
 #include "node/fsm/metadata/queue_rules.h"
 #include "node/fsm/partition/erase_keys.h"
 #include "node/service/admin/service_census.h"
 #include "node/service/erase/erase_internal.h"
+#include "proto/base/mutant.h"
 #include "proto/native/erased_keys.h"
 
 #define PARTITIONS_AT_ONCE 16
@@ -28,7 +30,11 @@ struct erase_call {
     char warning[ERRMSG_SIZE];
     struct erase_items copies;
     /* ERASE_KEYS */
+    Cairn__Native__EraseRequest all; /* its topics are those of the request, followed by its copy_topics */
     struct erase_keys keys;
+    struct erase_hash *copy_hashes; /* for copy_topics: those of each key with each topic */
+    uint64_t *copy_groups;
+    size_t n_copy_groups;
     ErasureResult **results; /* one for each topic */
     size_t n_results;
     unsigned n_submissions;
@@ -89,8 +95,10 @@ static void leader_responded(struct task *t, struct peer_response *r)
     }
     status.request = c->n_results > 0 && !c->call->request->dry_run ? c->keys.request : 0;
     if (c->call->request->action == ERASE_ACTION(KEYS)) { /* otherwise they are what the status does not cover */
-        status.copies = c->copies.list;
-        status.n_copies = c->copies.n;
+        status.copies = erase_add_failure_topics(t, &c->all, &c->copies, &status.n_copies);
+        if (status.copies == NULL) {
+            return;
+        }
         status.copies_omitted = c->copies.omitted;
     }
     end_call(t, 0, "", &status);
@@ -147,6 +155,7 @@ static void commit_change(struct task *t)
         change.checksums = &checksums;
     }
     change.step = c->call->request->action == ERASE_ACTION(NOW) ? ERASURE_STEP(NOW) : ERASURE_STEP(KEYS);
+    change.at_once = request->at_once;
     change.results = c->results;
     change.n_results = c->n_results;
     for (size_t i = 0; i < c->n_results; i++) {
@@ -158,18 +167,36 @@ static void commit_change(struct task *t)
 static void confirm(struct task *t)
 {
     Cairn__Native__ChangeErasure change = CAIRN__NATIVE__CHANGE_ERASURE__INIT;
+    Cairn__Native__KeyChecksums checksums = CAIRN__NATIVE__KEY_CHECKSUMS__INIT;
     const struct erase_call *c = t->state;
 
     change.step = ERASURE_STEP(CONFIRM);
     change.topics = c->call->request->topics;
     change.n_topics = c->call->request->n_topics;
     change.request = c->call->request->request;
+    if (c->call->request->checksums != NULL) {
+        checksums.values = c->call->request->checksums->values;
+        checksums.n_values = MIN(c->call->request->checksums->n_values, ERASED_KEYS_COMPARED);
+        change.checksums = &checksums;
+    }
     erase_propose(t, &change, c->user, change_committed);
 }
 
 /* ---- keys ---- */
 
 static peer_response_cb partition_responded;
+
+static ProtobufCBinaryData hashes_for(const struct erase_call *c, uint64_t group)
+{
+    size_t size = c->keys.n * sizeof *c->keys.hashes;
+
+    for (size_t i = 0; i < c->n_copy_groups; i++) {
+        if (c->copy_groups[i] == group && !MUTANT(ERASE_IGNORES_ORIGIN)) {
+            return (ProtobufCBinaryData){size * c->call->request->n_topics, (uint8_t *)c->copy_hashes};
+        }
+    }
+    return (ProtobufCBinaryData){size, (uint8_t *)c->keys.hashes};
+}
 
 static void submit_next(struct task *t)
 {
@@ -186,7 +213,7 @@ static void submit_next(struct task *t)
     request.groups = c->targets;
     request.n_groups = c->n_targets;
     request.secret = (ProtobufCBinaryData){sizeof c->keys.secret, (uint8_t *)c->keys.secret};
-    request.hashes = (ProtobufCBinaryData){c->keys.n * sizeof *c->keys.hashes, (uint8_t *)c->keys.hashes};
+    request.hashes = hashes_for(c, *group);
     task_call(
         t,
         &(struct peer_call){
@@ -222,17 +249,23 @@ static bool list_groups(struct task *t)
     c->groups = task_alloc(t, 1 + (size_t)metadata_fsm_partition_count(m), sizeof *c->groups);
     c->targets = task_alloc(t, 1 + (size_t)metadata_fsm_partition_count(m), sizeof *c->targets);
     c->keys.hashes = task_alloc(t, request->n_keys, sizeof *c->keys.hashes);
-    if (c->groups == NULL || c->targets == NULL || c->keys.hashes == NULL) {
+    c->copy_groups = task_alloc(t, 1 + (size_t)metadata_fsm_partition_count(m), sizeof *c->copy_groups);
+    c->copy_hashes = task_alloc(t, ERASE_KEYS_MAX, sizeof *c->copy_hashes);
+    if (c->groups == NULL || c->targets == NULL || c->keys.hashes == NULL || c->copy_groups == NULL ||
+        c->copy_hashes == NULL) {
         return false;
     }
     list_for_each (pos, metadata_fsm_topics(m)) {
         const struct metadata_topic *topic = list_entry(pos, struct metadata_topic, link);
-        if (!erase_names_topic(request, topic)) {
+        if (!erase_names_topic(&c->all, topic)) {
             continue;
         }
         bool is_target = erase_gets_timers(m, request, topic) || queue_usable_topic(m, topic->name) != NULL;
         for (uint32_t i = 0; i < topic->n_partitions; i++) {
             c->groups[c->n_groups++] = topic->partitions[i].group;
+            if (!erase_names_topic(request, topic)) {
+                c->copy_groups[c->n_copy_groups++] = topic->partitions[i].group;
+            }
             if (is_target && c->n_results > 0) {
                 c->targets[c->n_targets++] = topic->partitions[i].group;
             }
@@ -254,6 +287,11 @@ static void submit_to_groups(struct task *t)
     env_secure_random(t->service->env, c->keys.secret, sizeof c->keys.secret);
     for (const ProtobufCBinaryData *key = request->keys; key < request->keys + request->n_keys; key++) {
         c->keys.hashes[c->keys.n++] = erase_keys_hash(c->keys.secret, key->data, key->len);
+    }
+    for (size_t i = 0; request->n_copy_topics > 0 && i < request->n_keys * request->n_topics; i++) {
+        const ProtobufCBinaryData *key = &request->keys[i % request->n_keys];
+        const char *origin = request->topics[i / request->n_keys];
+        c->copy_hashes[i] = erase_keys_hash_of_copy(c->keys.secret, origin, strlen(origin), key->data, key->len);
     }
     c->deadline_ms = env_now_ms(t->service->env) + ERASE_TIMEOUT_MS;
     for (size_t i = 0; i < PARTITIONS_AT_ONCE; i++) {
@@ -289,7 +327,7 @@ static bool prepare_results(struct task *t)
 {
     const struct metadata_fsm *m = service_metadata(t->service);
     struct erase_call *c = t->state;
-    const Cairn__Native__EraseRequest *request = c->call->request;
+    const Cairn__Native__EraseRequest *request = &c->all;
     ErasureResult *results = task_alloc(t, request->n_topics, sizeof *results);
     struct uuid *ids = task_alloc(t, request->n_topics, sizeof *ids);
 
@@ -312,6 +350,10 @@ static bool prepare_results(struct task *t)
         r->topic_id = (ProtobufCBinaryData){sizeof ids[i].bytes, ids[i].bytes};
         r->keys = request->key_count != 0 ? request->key_count : (uint32_t)request->n_keys;
         r->spellings = MAX(request->spelling_count, (uint32_t)request->n_keys);
+        r->only_copies = i >= c->call->request->n_topics;
+        if (r->only_copies) {
+            r->spellings *= (uint32_t)c->call->request->n_topics;
+        }
         r->since = c->keys.since;
         c->error = erase_check_limits(m, r, c->text);
     }
@@ -343,6 +385,21 @@ static void node_measured(struct task *t, struct peer_response *r)
     }
 }
 
+/* False: the task has no memory. */
+static bool join_topics(struct task *t)
+{
+    struct erase_call *c = t->state;
+    const Cairn__Native__EraseRequest *request = c->call->request;
+
+    c->all = *request;
+    c->all.n_topics += request->n_copy_topics;
+    c->all.topics = (char **)task_alloc(t, c->all.n_topics, sizeof *c->all.topics);
+    for (size_t i = 0; c->all.topics != NULL && i < c->all.n_topics; i++) {
+        c->all.topics[i] = i < request->n_topics ? request->topics[i] : request->copy_topics[i - request->n_topics];
+    }
+    return c->all.topics != NULL;
+}
+
 /* No partition gets the keys unless the configs and limits of all topics, and the space of all replicas, allow it. */
 static void check_topics(struct task *t, void *data)
 {
@@ -351,8 +408,11 @@ static void check_topics(struct task *t, void *data)
     struct erase_call *c = t->state;
     const Cairn__Native__EraseRequest *request = c->call->request;
 
-    for (size_t i = 0; i < request->n_topics && c->error == 0; i++) {
-        c->error = erase_check_topic(m, request->topics[i], c->text);
+    if (!join_topics(t)) {
+        return;
+    }
+    for (size_t i = 0; i < c->all.n_topics && c->error == 0; i++) {
+        c->error = erase_check_topic(m, c->all.topics[i], c->text);
     }
     if (c->error == 0 && !prepare_results(t)) {
         return;
@@ -365,7 +425,7 @@ static void check_topics(struct task *t, void *data)
         end_call(t, c->error, c->text, NULL);
         return;
     }
-    erase_find_copies(m, request, &c->copies);
+    erase_find_copies(m, &c->all, &c->copies);
     if (!list_groups(t)) {
         return;
     }
@@ -440,6 +500,19 @@ static int check_confirmation(const struct metadata_fsm *m, const Cairn__Native_
 
 static int check_request(const struct service *s, const Cairn__Native__EraseRequest *request, char *text)
 {
+    bool confirms_keys = request->action == ERASE_ACTION(CONFIRM) && request->checksums != NULL;
+
+    if (confirms_keys || request->at_once || request->n_copy_topics > 0) {
+        int rv = metadata_fsm_require(service_metadata(s), SAFE_DEFAULTS_VERSION, "such requests to erase keys", text);
+        if (rv != 0) {
+            return rv;
+        }
+    }
+    if (request->n_copy_topics > 0 && request->n_keys * request->n_topics > ERASE_KEYS_MAX) {
+        (void)snprintf(text, ERRMSG_SIZE, "with copies, the number of keys times topics must be at most %u",
+                       ERASE_KEYS_MAX);
+        return ERR_INVALID;
+    }
     if (request->action == ERASE_ACTION(CONFIRM)) {
         return check_confirmation(service_metadata(s), request, text);
     }

@@ -47,7 +47,9 @@ void check_erasure_deadline(struct check *c)
         return;
     }
     if (!status.late) {
-        check_delays(c, &status);
+        if (!status.deadline_is_default) {
+            check_delays(c, &status);
+        }
         return;
     }
     if (hold != NULL && hold->node != 0) {

@@ -235,7 +235,7 @@ static void choose(struct search *s, const struct record *record, const struct l
     bool is_admitted = i < q->n && q->items[i].offset == record->offset; /* then mark_chosen() must get the same */
     struct origin origin = is_admitted ? stored_origin(&q->items[i]) : origin_of(&s->known, l, record);
 
-    if (erasure_covers(s->erasure, record->offset, record->key, record->key_length)) { /* no move would take it */
+    if (erasure_covers(s->erasure, record)) { /* no move would take it */
         s->response.warning = (char *)(uintptr_t)"dead letters whose key is being erased are not redriven";
         return;
     }

@@ -51,7 +51,7 @@ static bool is_being_erased(const struct queue_desk *d, const struct record *rec
 {
     const struct partition_erasure *e = partition_fsm_erasure(d->office->partition->fsm);
 
-    return erasure_covers(e, record->offset, record->key, record->key_length) && !MUTANT(ERASE_MOVES_RETRIES);
+    return erasure_covers(e, record) && !MUTANT(ERASE_MOVES_RETRIES);
 }
 
 /* ---- 1. what goes where ------------------------------------------------------------------------------------------ */
@@ -122,8 +122,7 @@ static int pack_record(struct queue_desk *d, uint32_t i, const struct record *re
     const struct queue *q = d->queue;
     struct letter letter;
 
-    if (record->offset >= p->moved_keys_end &&
-        erasure_covers(partition_fsm_erasure(p->fsm), -1, record->key, record->key_length)) {
+    if (record->offset >= p->moved_keys_end && erasure_has_key(partition_fsm_erasure(p->fsm), record)) {
         p->moved_keys_end = record->offset + 1;
     }
     queue_read_letter(d, i, record, &letter);

@@ -49,7 +49,7 @@ static int32_t shown_size(const struct queue_reader *r)
 {
     const struct partition_erasure *e = partition_fsm_erasure(r->office->partition->fsm);
 
-    if (!r->found || r->record.key_length <= 0 || erasure_covers(e, r->record.offset, r->record.key, r->record.key_length)) {
+    if (!r->found || r->record.key_length <= 0 || erasure_covers(e, &r->record)) {
         return 0;
     }
     return r->record.key_length < QUEUE_BLAMED_BYTES ? r->record.key_length : QUEUE_BLAMED_BYTES;

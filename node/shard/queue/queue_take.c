@@ -119,7 +119,7 @@ static bool is_erased_retry(const struct queue_desk *d, const struct queue_item 
 {
     const struct partition_erasure *e = partition_fsm_erasure(d->office->partition->fsm);
 
-    return item->attempts > 0 && erasure_covers(e, record->offset, record->key, record->key_length) &&
+    return item->attempts > 0 && erasure_covers(e, record) &&
            !MUTANT(ERASE_MOVES_RETRIES);
 }
 

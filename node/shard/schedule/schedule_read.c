@@ -109,7 +109,7 @@ static int read_records(struct schedule_reader *r, struct record_iter *it, int64
             (r->packs && record.offset != m->offsets[m->packed])) {
             continue;
         }
-        if (erasure_covers(&r->erasure, record.offset, record.key, record.key_length) && !MUTANT(ERASE_MOVES_TIMERS)) {
+        if (erasure_covers(&r->erasure, &record) && !MUTANT(ERASE_MOVES_TIMERS)) {
             continue;
         }
         struct schedule_event *e = &r->events[r->n_events++];

@@ -11,6 +11,7 @@
 #include "proto/base/siphash.h"
 #include "proto/record/record_iter.h"
 #include "proto/record/record_marker.h"
+#include "proto/record/record_origin.h"
 
 static uint64_t hash_of(const void *bytes, int64_t length)
 {
@@ -127,6 +128,30 @@ static struct history_key *requested_key(struct oracle *o, const struct history 
                      e->index, h->group->id);
 }
 
+/* Whether @c has the hash of the record's key together with a topic from which the record says that it came. */
+static bool erases_as_copy(struct oracle *o, const struct history_erasure *e,
+                           const Cairn__Command__PartitionEraseKeys *c, const struct history_record *r)
+{
+    struct record_header header;
+    struct record record;
+
+    history_read(o, r, &record);
+    while (record_header_next(&record, &header)) {
+        uint64_t secret[2];
+        uint64_t hash[2];
+        size_t length = record_origin_length(&header);
+        if (length == 0) {
+            continue;
+        }
+        siphash128(e->secret, header.value, length, secret);
+        siphash128(secret, record.key, (size_t)record.key_length, hash);
+        if (memmem(c->hashes.data, c->hashes.len, hash, sizeof hash) != NULL) {
+            return true;
+        }
+    }
+    return false;
+}
+
 static void take_erasure(struct oracle *o, struct history *h, const Cairn__Command__PartitionEraseKeys *c)
 {
     struct history_erasure *e = h->erasures;
@@ -144,14 +169,23 @@ static void take_erasure(struct oracle *o, struct history *h, const Cairn__Comma
         .next = h->erasures, .request = c->request, .index = h->now.index, .done_index = UINT64_MAX};
     memcpy(e->secret, c->secret.data, sizeof e->secret);
     h->erasures = e;
+    bool has_other_hashes = false;
     for (size_t i = 0; i < c->hashes.len; i += 2 * sizeof(uint64_t)) {
         struct history_key *key = requested_key(o, h, e, c->hashes.data + i);
         if (key == NULL) {
+            has_other_hashes = true;
             continue;
         }
         key->n_erased++;
-        for (size_t at = key->last; at > 0 && h->records[at - 1].erasure == NULL; at = h->records[at - 1].previous) {
-            h->records[at - 1].erasure = e;
+        for (size_t at = key->last; at > 0; at = h->records[at - 1].previous) {
+            if (h->records[at - 1].erasure == NULL) {
+                h->records[at - 1].erasure = e;
+            }
+        }
+    }
+    for (struct history_record *r = h->records; has_other_hashes && r < h->records + h->n; r++) {
+        if (r->key != NULL && r->erasure == NULL && erases_as_copy(o, e, c, r)) {
+            r->erasure = e;
         }
     }
 }

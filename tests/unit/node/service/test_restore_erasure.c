@@ -9,6 +9,7 @@
 #include "node/fsm/partition/erasure.h"
 #include "node/fsm/partition/partition_tier.h"
 #include "node/shard/partition/partition_internal.h"
+#include "proto/native/erased_keys.h"
 #include "proto/record/record_builder.h"
 #include "proto/record/record_iter.h"
 #include "tests/unit/node/fixture/access_calls.h"
@@ -131,6 +132,22 @@ static int ask_erase(Cairn__Native__EraseAction action, const char *name, const 
     m.n_keys = bytes.len > 0;
     m.request = request;
     return access_call(admin, CALL_ERASE, &m.base);
+}
+
+/* As "cairn erase key" does when it has erased @key from "copy", and found no other key with that checksum. */
+static void confirm_key(const char *key)
+{
+    Cairn__Native__EraseRequest m = CAIRN__NATIVE__ERASE_REQUEST__INIT;
+    Cairn__Native__KeyChecksums checksums = CAIRN__NATIVE__KEY_CHECKSUMS__INIT;
+
+    checksums.values = &(uint32_t){erased_keys_checksum(key, strlen(key))};
+    checksums.n_values = 1;
+    m.action = CAIRN__NATIVE__ERASE_ACTION__ERASE_CONFIRM;
+    m.topics = &(char *){TEXT("copy")};
+    m.n_topics = 1;
+    m.checksums = &checksums;
+    assert_int_equal(access_call(admin, CALL_ERASE, &m.base), 0);
+    door_run(&d, 100);
 }
 
 /* Returns the number of the request. */
@@ -540,10 +557,9 @@ static void a_lost_request_is_named_until_it_is_repeated_or_confirmed(void **sta
     end_restore(RESTORE(FINISH));
     door_run(&d, 1000);
 
-    assert_int_equal(ask_erase(CAIRN__NATIVE__ERASE_ACTION__ERASE_KEYS, "copy", "9", 0), 0);
+    confirm_key("9");
     assert_true(names_request(repeated));
-    assert_int_equal(ask_erase(CAIRN__NATIVE__ERASE_ACTION__ERASE_KEYS, "copy", "7", 0), 0);
-    door_run(&d, 100);
+    confirm_key("7");
     assert_false(names_request(repeated));
 
     assert_int_equal(ask_erase(CAIRN__NATIVE__ERASE_ACTION__ERASE_CONFIRM, "other", "", 0), ERR_UNKNOWN_TOPIC);
@@ -589,7 +605,16 @@ static void a_request_before_the_finish_is_named_until_it_is_repeated(void **sta
     door_run(&d, 1000);
     assert_true(names_request(request));
 
-    assert_int_equal(ask_erase(CAIRN__NATIVE__ERASE_ACTION__ERASE_KEYS, "copy", "7", 0), 0);
+    char twin[16];
+    unsigned number = 20;
+    do {
+        (void)snprintf(twin, sizeof twin, "%u", number++);
+    } while (erased_keys_checksum(twin, strlen(twin)) != erased_keys_checksum("7", 1));
+    assert_int_equal(ask_erase(CAIRN__NATIVE__ERASE_ACTION__ERASE_KEYS, "copy", twin, 0), 0);
+    door_run(&d, 100);
+    assert_true(names_request(request));
+
+    confirm_key("7");
     (void)erase("8");
     assert_false(has_finding(FINDING, "", ""));
 }
