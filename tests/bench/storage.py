@@ -232,7 +232,7 @@ def erase(args):
         b.p99_ms(args.rate, 2)
         for _ in range(args.rounds):
             alone = b.p99_ms(args.rate, 3)
-            b.run("erase key old nobody --yes")
+            b.run("erase key old nobody --yes --skip-scan")
             with b.start("erase now --wait") as waiting:
                 during = [b.p99_ms(args.rate, 3)]
                 while waiting.poll() is None:

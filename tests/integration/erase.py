@@ -220,18 +220,12 @@ def keys(cairn):
         write(cairn, topic, "Zoë", "first")
     cairn.run("produce orders --input json", stdin='{"key_base64": "AP8K", "value": "binary"}')
     cairn.run("topic create dlq.billing -c errors.deadletterqueue.group.enable=true")
-    for group, topic in (("reader", "payments"), ("stranger", "safe")):
-        cairn.run(f"group retries {group} on")
-        cairn.run(f"group reset-offsets {group} -t {topic} --to-earliest --no-dry-run")
     file = Path(cairn.cluster.dir, "keys.txt")
     for saved in ("Zoë\nc-3\nnone".encode(), '\ufeff"Zoë"\r\n\r\n c-3 \r\nnone\r\n'.encode()):
         file.write_bytes(saved)
         plan = cairn.json("erase key orders,payments --keys-file keys.txt --dry-run")
         check(plan["records"] == {"orders": 2, "payments": 2} and plan["keys_without_records"] == 1, plan)
-    hints = {"timers": "schedule", "dlq.billing": "dead_letters", "dlq.reader": "dead_letters"}
-    equal({c["name"]: c["kind"] for c in plan["copies"]}, hints | {"reader.retry": "retry", "reader.failed": "retry"})
-    equal({c["name"] for c in plan["of_other_groups"]}, {"dlq.stranger", "stranger.retry", "stranger.failed"})
-    check("stranger" not in cairn.run("erase key payments c-1 --dry-run", says="other topics: 3"), "a needless hint")
+    equal({c["name"]: c["kind"] for c in plan["copies"]}, {"timers": "schedule", "dlq.billing": "dead_letters"})
     file.with_name("odd.txt").write_text("c-1\n\nnobody\nc-2\u00a0\n", "utf-8")
     file.with_name("latin.txt").write_text("c-1\n\nZoë\n", "latin-1")
     cairn.run("topic create gone -p 1")
@@ -258,8 +252,9 @@ def keys(cairn):
     cairn.run("erase key timers c-3 --dry-run", says="timers: 1 record")
     check(cairn.json("erase status")["round"] == 0, "a refusal or a dry run has begun a round")
     file.write_text("Zoë\nc-3\n" + "".join(f"absent-{i}\n" for i in range(12000)))
-    cairn.run("erase key -t orders -t payments -t timers --keys-file keys.txt", says="dlq.billing")
-    cairn.run("erase key orders --key-format base64 AP8K")
+    cairn.run("erase key orders c-3 --dry-run", says="timers: 1 record is not erased")
+    cairn.run("erase key -t orders -t payments -t timers --keys-file keys.txt --no-wait")
+    cairn.run("erase key orders --key-format base64 AP8K --skip-scan", says="dlq.billing")
     cairn.run("produce orders -K =", stdin="c-3=later\n")
     wait_until("a round begins by itself", lambda: not cairn.json("erase status")["keys_pending"], LIMIT_S, 0.2)
     kept = [f"c-{i}" for i in range(20) if i not in (3, 7)]
@@ -270,7 +265,7 @@ def keys(cairn):
 
 
 def deleted_copies(cairn):
-    """Keys are not erased from a deleted topic, so both the erasure and the undelete warn."""
+    """Keys are not erased from a deleted topic, so the erasure fails, and the undelete warns."""
     copies = ["again", "again.timers -c schedule.target=again", "dlq.again -c errors.deadletterqueue.group.enable=true"]
     for topic in (*copies, "unrelated"):
         cairn.run(f"topic create {topic} -p 1")
@@ -280,7 +275,7 @@ def deleted_copies(cairn):
     plan = cairn.json("erase key again c-1 --dry-run")
     found = {c["name"]: c["text"] for c in plan["copies"] if c["kind"] == "deleted"}
     equal(set(found), {"again", "again.timers", "dlq.again"})
-    cairn.run("erase key again c-1", says="cairn topic purge again --id")
+    cairn.run("erase key again c-1", 1, "cairn topic purge again --id")
     cairn.run(found["again.timers"].split(": cairn ")[1] + " --yes")
     cairn.run("topic undelete again --replace", says='were erased in other topics while "again" was deleted')
     cairn.run("topic undelete dlq.again --as letters", says='while "letters" was deleted')
@@ -339,7 +334,7 @@ def encodings(cairn):
         ("people", his, [3], [1], "offset 4. To erase them, repeat the command for this topic with --key-format json"),
         ("people,shops", his, [2, 0], [2, 0], "offset 2. Their bytes may mean another key"),
         ("people", """'{"id": 17}' --key-format json""", [4], [0], ""),
-        ("names", "c-17", [1], [3], "--key-format json"),
+        ("names", "c-17", [4], [0], ""),
         ("names", "c-17 --key-format json", [3], [1], "--key-format text"),
         ("numbers", "17", [1], [1], "--key-format int"),
         ("regions", "17", [0], [3], fields % 0),
@@ -354,16 +349,88 @@ def encodings(cairn):
     for name, shown in {"long": "-17", "int": "17", "hex": "ff0a", "uuid": uuid}.items():
         found = cairn.run(f"consume numbers --key-format {name} --key={shown.upper()} --format '%k=%v\\n'")
         equal(found.split(), [f"{shown}={name}"] * (2 if name == "uuid" else 1))
-        cairn.run(f"erase key numbers --key-format {name} --keys-file -", stdin=shown)
+        status = 1 if name == "int" else 0  # the text "17" may be the same key
+        cairn.run(f"erase key numbers --key-format {name} --keys-file -", status, stdin=shown)
     cairn.run("consume names --key-format long", says="not in the format long: 4")
     for line in ("int 2147483648", "long 1x", "hex f", f"uuid {uuid}00", "octal 7"):
         cairn.run(f"erase key numbers --key-format {line}", 2, "not ")
-    cairn.run(f"erase key people {his}", says="1 record is not erased")
-    cairn.run("erase key names c-17 --key-format json")
+    cairn.run(f"erase key people {his}", 1, "1 record is not erased")
+    cairn.run("erase key names c-17 --key-format json", 1, "--key-format text")
     check("not erased" not in cairn.attempt("erase key names c-17 --skip-scan").stderr, "it has read the topic")
     erase_now(cairn)
     kept = {"people": ["hers", "json", "hers"], "shops": ["hers"], "names": [], "numbers": ["text"]}
     equal({topic: values(cairn, topic) for topic in kept}, kept)
+
+
+def fail(cairn, place, key, **headers):
+    """Reports a failure to the group "billing". The value is the place."""
+    listed = [{"key": name, "value": value} for name, value in (headers | {"failed_at": place}).items()]
+    cairn.run("produce billing.failed --input json", stdin=json.dumps({"key": key, "value": place, "headers": listed}))
+
+
+def copies_from_the_topic(cairn):
+    """The group fails on one key in two topics. Only the copies from the named one go, and none is redriven."""
+    cairn.run("group retries billing on")
+    for topic in ("sales", "refunds"):
+        cairn.run(f"topic create {topic} -p 1")
+        cairn.run(f"produce {topic} -K =", stdin="c-1=his\nc-1=his\n")
+        fail(cairn, f"{topic}/0/0", "c-1", failure_final="true")
+        fail(cairn, f"{topic}/0/1", "c-1")
+    for topic in ("billing.retry", "dlq.billing"):
+        wait_until(topic, lambda topic=topic: len(values(cairn, topic)) == 2, LIMIT_S, 0.2)
+    result = cairn.json("erase key sales c-1")
+    equal(result["records"], {"sales": 2, "billing.failed": 2, "billing.retry": 1, "dlq.billing": 1})
+    check(result["checked"], result)
+    equal(sorted(values(cairn, "billing.failed")), ["refunds/0/0", "refunds/0/1"])
+    cairn.run("dead redrive billing")
+    wait_until("the redrive", lambda: len(values(cairn, "billing.retry")) == 2, LIMIT_S, 0.2)
+    equal(sorted(values(cairn, "billing.retry")), ["refunds/0/0", "refunds/0/1"])
+    cairn.run("produce dlq.billing -K =", stdin="c-2=unknown\n")
+    cairn.run("erase key sales c-2", 1, "name that topic too")
+    cairn.run("erase key sales,dlq.billing c-2")
+
+
+def tombstones(cairn):
+    """Each form of the key gets one, in the partition that had its value."""
+    framed = b"\0" + cairn.json("schema register profiles-key", stdin='"string"')["id"].to_bytes(4, "big") + b"\x06c-1"
+    cairn.run("topic create profiles -p 2 -c cleanup.policy=compact")
+    for partition, key in (0, b"c-1"), (1, b"c-1"), (1, framed), (1, b"c-2"):
+        line = {"key_base64": b64encode(key).decode(), "value": "v"}
+        cairn.run(f"produce profiles --partition {partition} --input json", stdin=json.dumps(line))
+    equal([cairn.json("erase key profiles c-1")["tombstones"] for _ in range(2)], [3, 0])
+    shown = cairn.run("consume profiles --key-format hex --format '%p:%k\\n'").split()
+    equal(sorted(shown), sorted(["0:632d31", "1:632d31", "1:632d32", "1:" + framed.hex()]))
+    equal([json.loads(line)["value"] for line in cairn.run("consume profiles --json").splitlines()].count(None), 3)
+    put(cairn, "profiles", (b"\0\0\0\xff\xff\x06c-3", "unknown schema"))
+    cairn.run("erase key profiles c-3", 1, "a schema that cannot be read")
+    for topic, by, status in ("by-id", "header:id", 0), ("by-key", "key", 1):
+        cairn.run(f"topic create {topic} -p 1 -c cleanup.policy=compact --once-by {by} --window 1h")
+        cairn.run(f"produce {topic} -K = --header id=1", stdin="c-1=his\n")
+        cairn.run(f"erase key {topic} c-1", status)
+        equal("his" in values(cairn, topic), status == 1)
+
+
+def twins(cairn):
+    """Of two keys with the same checksum, only the erasure of the last one ends the finding."""
+    bucket, twin = Path(cairn.cluster.dir, "bucket"), "c-3192"
+    bucket.mkdir()
+    cairn.run("topic create source -p 1")
+    cairn.run("produce source -K =", stdin=f"c-17=his\n{twin}=hers\n")
+    cairn.run(f"config alter bucket.url={bucket.as_uri()} backup.pause.max.ms=5000")
+    cairn.run("backup now --timeout 120s")
+    cairn.run(f"restore --from {bucket.as_uri()} --topic source --as copy --timeout 120s")
+    cairn.run("erase key source c-17", 1, "copy: 1 record is not erased")
+    cairn.run("restore finish")
+    cairn.until(f"erase key copy {twin}", says="erasure_not_restored stays")
+    cairn.run("cluster check", None, "erasure_not_restored")
+    cairn.run("erase key copy c-17")
+    check("erasure_not_restored" not in cairn.run("cluster check", None), "the finding stays")
+
+
+def customers():
+    with Cluster.started(BUILD, nodes=1, config=CONFIG) as cluster:
+        for scenario in (copies_from_the_topic, twins, tombstones):
+            scenario(Cairn(cluster))
 
 
 def no_replay_writes_erased_keys(side, saved):
@@ -435,10 +502,10 @@ def standby():
         west.run("topic delete-records clicks --before-offset 2", 1, "read-only")
         west.run("mirror alter east --local-configs retention.ms")
         east.run("topic delete-records clicks --before-offset 2")
-        east.run("erase key orders c-1 c-2")
+        east.run("erase key orders c-1 c-2 --no-wait")
         west.run("erase key orders c-2")
         west.run("mirror pause east")
-        west.run("erase key orders c-1", says="orders has not caught up")
+        west.run("erase key orders c-1", 1, "orders has not caught up")
         west.run("mirror resume east")
         wait_state(west, "east", "following")
         equal(missing(west, "east"), ["the standby lacks the erasure of 1 key from orders"])
@@ -450,7 +517,7 @@ def standby():
         wait_equal(east, west, "clicks")
         west.run("erase key orders c-1")
         west.run("erase key kept c-0")
-        east.run("erase key kept c-0")
+        east.run("erase key kept c-0 --no-wait")
         equal(missing(west, "east"), ["the standby lacks the erasure of 1 key from kept"])  # it was first
         west.run("erase key kept c-0")
         equal(missing(west, "east"), [])
@@ -460,7 +527,7 @@ def standby():
         east.run("produce clicks -K =", stdin="c-3=his\nc-4=hers\n")
         west.until("erase key orders,clicks c-3")
         west.until("erase key kept c-1")
-        east.run("erase key kept c-1")  # it is counted after the reversal
+        east.run("erase key kept c-1 --no-wait")  # it is counted after the reversal
         erase_now(west)
         one.power_cut()
         one.restart_all()
@@ -476,7 +543,7 @@ def standby():
         wait_state(east, "west", "following")
         back = f"mirror switchover east --source {one.bootstrap()} --from {one.kafka_bootstrap()} --strict"
         west.run(back, 1, "the standby lacks the erasure of 1 key from orders")
-        east.run("erase key orders,clicks c-3")
+        east.run("erase key orders,clicks c-3 --no-wait")
         west.run(back, 1, "erased keys of orders stay readable on the standby")
         equal([r["records"] for r in erase_now(east)["requests"] if r["topic"] == "kept"], [1, 1])
         check("erasure_pending" not in east.run("mirror describe west --json"), "the warning has not ended")
@@ -503,7 +570,6 @@ def deadline(cairn):
     """It follows segments(), so there is a bucket."""
     cairn.run("topic create table -p 1 -c cleanup.policy=compact -c max.compaction.lag.ms=1h")
     cairn.run("cluster check", None, "erasure_no_deadline")
-    cairn.run("erase key table c-7 --dry-run", says="do not learn of the deletion")
     cairn.run("config set erase.deadline.ms=1", 1, "cannot be met: set at least 10s")
     cairn.run("config set erase.deadline.ms=7d backup.retention.ms=7d", 1, "backup.retention.ms")
     cairn.run("topic alter table -c delete.retention.ms=20d")
@@ -540,7 +606,7 @@ def manual(cairn):
     wire.Native(cairn.cluster.nodes[1]).ask("find_coordinator", groups="billing", transactional=1)
     Producer(cairn, "billing", "o-3\n").send("ledger", 0, '{"customer": "c-17"}')
     Producer(cairn, "billing")  # which aborts that transaction
-    setting, counting, ledger, status = re.findall(r"(?s)\$ cairn (.*?)\n(.*?)```", page)
+    counting, ledger, status, setting = re.findall(r"(?s)\$ cairn (.*?)\n(.*?)```", page)
     cairn.run(setting[0])
     check(counting[1] in cairn.run(counting[0]), "the counts are not those of the page")
     cairn.run(counting[0].replace("--dry-run", "--yes"))
@@ -558,7 +624,7 @@ def repeated_requests(cairn):
     cairn.run("topic create held -p 1")
     native = wire.Native(cairn.cluster.nodes[1])
     native.begin_transaction("open", "held")
-    cairn.run("erase key held c-1")
+    cairn.run("erase key held c-1 --no-wait")
     cairn.run("erase now", says="Began round")
     cairn.until("erase status", says="a transaction is open")
     held = cairn.json("erase status")["round"]
@@ -593,7 +659,7 @@ def results(cairn):
     for line in (f"{found} topic=carts keys=2 records=3", f"{absent} topic=carts keys=1 records=0 (no record was"):
         wait_until("the audit event", lambda line=line: line in cairn.cluster.nodes[1].log(), LIMIT_S)
     many = "".join(f'{{"id":{i}}}\n' for i in range(170000))
-    cairn.run("erase key carts --key-format json --keys-file -", stdin=many)
+    cairn.run("erase key carts --key-format json --keys-file - --no-wait", stdin=many)
     cairn.run("cluster check", None, "170003 keys waiting to be erased")
     cairn.run("erase key empty,carts --keys-file -", 1, "nothing was accepted", stdin=many)
     check("no record has" not in cairn.attempt("erase key carts --keys-file -", stdin=many).stderr, "it has read first")
@@ -677,7 +743,7 @@ def damaged_restores():
         before = cairn.json(f"{restore} --dry-run")["point"]
         intact = set(bucket.glob("*/*/*"))
         source.run("config alter erase.deadline.ms=90d")
-        source.run("erase key orders-0 c-1")
+        source.run("erase key orders-0 c-1 --no-wait")
         source.run("backup now --timeout 120s")
         old.power_cut()
 
@@ -704,9 +770,9 @@ def least_rights():
         smith.profile("officer", user="officer", password="a-long-password")
         smith.run("acl allow officer --alter cluster --describe secret --read open")
         smith.set("authentication=optional authorization=enforce --force")
-        status, out, errors = smith.attempt("erase key secret,open c-1", "officer")
-        check(status == 0 and re.fullmatch("Accepted 1 key.*\n", out), out + errors)
-        check("secret was not read" in errors and "open: 1 record is not erased" in errors, errors)
+        smith.run("erase key secret,open c-1", "officer", 1, "reading secret needs the permission Read")
+        status, out, errors = smith.attempt("erase key open c-1", "officer")
+        check(status == 0 and re.fullmatch("Accepted 1 key.\nErased 1 record.*\n", out), out + errors)
         smith.run("erase key absent c-1 --skip-scan", "officer", 1, "does not exist")
         wait_logged(smith.cluster.nodes[1], "topics=absent")
         events = re.findall(r"user=.officer.* call=(?!describe_topic)(\w+) outcome=(\w+)", smith.cluster.nodes[1].log())
@@ -771,7 +837,7 @@ def too_large_to_copy(cairn):
         cairn.run(f"erase key small,large gone {option}", 1, "large/0: erasing keys needs 61 MiB")
     cairn.run("topic alter large -c retention.ms=365d")
     began_ms = cairn.json("erase status")["now_ms"]
-    cairn.run("erase key small,large gone", says="warning: large/0")
+    cairn.run("erase key small,large gone", 1, "warning: large/0")
     cairn.until("cluster check", None, "cannot proceed in large/0 on node 1: the log has no room")
     cairn.until("cluster check", None, "raise log.max.bytes on that node")
     wait_until("the other topics", lambda: cairn.json("erase status")["other_disks_ms"] >= began_ms, LIMIT_S, 0.2)
@@ -798,6 +864,6 @@ def space():
 
 if __name__ == "__main__":
     for name in sys.argv[2:]:
-        scenarios = (codecs, loss, restarts, commands, space, standby, dumps, restores, damaged_restores)
+        scenarios = (codecs, loss, customers, restarts, commands, space, standby, dumps, restores, damaged_restores)
         {scenario.__name__: scenario for scenario in scenarios}[name]()
         say("ok " + name)

@@ -391,8 +391,8 @@ def erased_timers(primary, standby):
     standby.run("mirror promote west --force")
     primary.run("produce mail -K :", stdin="ann:hers\ncat:kept\n")
     primary.run("produce reminders -K : --deliver-after 1d", stdin="ann:hers\n" + 11 * "bob:his\n")
-    primary.run("erase key mail,reminders ann --yes")
-    standby.until("erase key reminders bob --yes")
+    primary.run("erase key mail,reminders ann --yes --no-wait")
+    standby.until("erase key reminders bob --yes --no-wait")
     export = standby.attempt(f"mirror export west --source {primary.cluster.bootstrap()} -t mail -t reminders")
     check(export.returncode == 0 and "2 of the records may have a key that" in export.stderr, export.stderr)
     lines = export.stdout.splitlines()
@@ -406,7 +406,7 @@ def erased_timers(primary, standby):
     same("the included record", records(standby, "mail")[-1], (0, 1, "hers"))
 
     primary.run("produce mail -K =", stdin='{"id":1}=his\n{"id":2}=other\n')
-    primary.run("""erase key mail '{"id": 1}' --key-format json --yes""")
+    primary.run("""erase key mail '{"id": 1}' --key-format json --yes --no-wait""")
     lines = standby.run(f"mirror export west --source {primary.cluster.bootstrap()} -t mail").splitlines()[-2:]
     standby.run("mirror replay", 1, "2 of the records are held", "\n".join(lines))
     standby.run("produce --replay", 1, "keys that the other cluster has erased", "\n".join(lines))

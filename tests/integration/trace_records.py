@@ -303,7 +303,7 @@ def erased_key_that_blocks(s):
 
     wait_until("it joins", lambda: not s.ask("share_group_heartbeat", subscribed_topic_names=s.name).errors(), LIMIT_S)
     wait_until("both keys are shown", lambda: shown() == ["ann", "bob"], LIMIT_S)
-    s.cairn("erase key @ ann --yes")
+    s.cairn("erase key @ ann --yes --no-wait")
     check("ann" not in shown(), "the key is shown after the request")
     s.cairn("erase now --until disks")
     wait_until("only the other key is shown", lambda: shown() == ["bob"], LIMIT_S)

@@ -224,7 +224,7 @@ def erasure(node):
             for record in node.history.records:
                 record.removed = step if record.key == key else record.removed
             with node.step(("request", key)):
-                node.cairn.run(f"erase key orders,profiles {key} --yes")
+                node.cairn.run(f"erase key orders,profiles {key} --yes --skip-scan")
             node.cairn.run("erase now")
             node.load("orders", 10)
             node.cairn.run("erase now --wait")

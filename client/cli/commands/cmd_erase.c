@@ -1,4 +1,6 @@
 /* cairn erase describe, cairn erase now: how far deleted data has left the disks and the bucket. */
+#include "client/cli/commands/cmd_erase.h"
+
 #include <inttypes.h>
 #include <poll.h>
 #include <string.h>
@@ -25,6 +27,7 @@ struct status_args {
     uint64_t request;
     const char *until;
     bool fail_if_none;
+    bool is_quiet; /* another command waits, so the status is not printed */
 };
 
 #define WAIT_ROWS 2 /* only "erase now" has these */
@@ -145,8 +148,8 @@ static void print_status(const struct cli *cli, const Status *s, const char *war
         json_print(json);
         return;
     }
-    printf("Deadline  %s\n",
-           s->deadline_ms != 0 ? lag_duration(s->deadline_ms, text) : "none: erase.deadline.ms is not set");
+    printf("Deadline  %s%s\n", s->deadline_ms != 0 ? lag_duration(s->deadline_ms, text) : "none",
+           s->deadline_is_default ? ", only for purged topics and erased keys" : "");
     print_place("Disks", s->disks_ms);
     if (s->has_bucket) {
         print_place("Bucket", s->bucket_ms);
@@ -272,13 +275,15 @@ static int await_progress(struct cli *cli, const struct status_args *args, const
         keys_index = args->request != 0 || keys_index == UINT64_MAX ? s->keys_index : keys_index;
         if ((!args->wait || is_complete(begun, s, &last_round)) &&
             (args->until == NULL || (is_disks ? s->disks_index : s->unreadable_index) >= keys_index)) {
-            rv = conclude(cli, args, s);
+            rv = args->is_quiet ? EXIT_OK : conclude(cli, args, s);
             if (args->wait && s->has_bucket && s->bucket_round < begun->round + awaits_round(begun)) {
                 (void)fprintf(stderr, "cairn: only the disks are complete. The bucket needs about %s more\n",
                               lag_duration(s->bucket_wait_ms, wait));
             }
         } else if (cli->timeout_given && cli_left_ms(cli) <= 3 * POLL_MS) {
-            print_status(cli, s, "");
+            if (!args->is_quiet) {
+                print_status(cli, s, "");
+            }
             (void)fprintf(stderr, "cairn: the %s is not complete within --timeout; the cluster goes on\n",
                           args->wait ? "round" : "erasure");
             rv = EXIT_FAILED;
@@ -288,6 +293,21 @@ static int await_progress(struct cli *cli, const struct status_args *args, const
         }
         message_free(s);
     }
+    return rv;
+}
+
+int erase_await_unreadable(struct cli *cli, uint64_t request, bool begins_round)
+{
+    const struct status_args args = {.request = request, .until = "unreadable", .is_quiet = true};
+    Status *begun = NULL;
+
+    cli_answered(cli);
+    int rv = ask(cli, begins_round ? CAIRN__NATIVE__ERASE_ACTION__ERASE_NOW : CAIRN__NATIVE__ERASE_ACTION__ERASE_STATUS,
+                 &args, &begun);
+    if (rv == EXIT_OK) {
+        rv = await_progress(cli, &args, begun);
+    }
+    message_free(begun);
     return rv;
 }
 
@@ -327,7 +347,8 @@ const struct command command_erase_describe = {
     .examples = "  cairn erase describe\n"
                 "  cairn erase describe --request 481516234299 --until disks --fail-if-none\n",
     .notes =
-        "The times advance only with the cluster config erase.deadline.ms, or after \"cairn erase now\". The hashes "
+        "The times advance with erase.deadline.ms, after a purge or an erasure of keys, and with \"cairn erase now\". "
+        "The hashes "
         "of once.by stay for their window, so they have a time of their own. Each request of \"cairn erase key\" is "
         "listed with its topics and the number of erased records, which leaves out the tombstones of compacted topics "
         "and what compaction or retention had removed before.",

@@ -48,7 +48,8 @@ const struct command command_erase_confirm = {
     .examples = "  cairn erase confirm orders\n  cairn erase confirm orders --request 481516234299\n",
     .notes =
         "This erases nothing. It ends the finding erasure_not_restored, and is recorded in the audit log. Repeating a "
-        "request with \"cairn erase key\" ends the finding too.",
+        "request with \"cairn erase key\" ends the finding too, unless another key in the topic has the same 16-bit "
+        "checksum.",
     .args = confirm_table,
     .run = run_confirm,
 };

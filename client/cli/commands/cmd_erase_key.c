@@ -5,11 +5,12 @@
 #include <sys/random.h>
 #include <unistd.h>
 
+#include "client/cli/commands/cmd_erase.h"
 #include "client/cli/commands/commands.h"
-#include "client/cli/groups/group_topics.h"
 #include "client/cli/mirror/mirrors.h"
 #include "client/cli/output/json.h"
 #include "client/cli/topics/key_scan.h"
+#include "client/cli/topics/key_tombstones.h"
 #include "client/src/admin_call.h"
 #include "proto/api/message_json.h"
 #include "proto/base/text.h"
@@ -23,6 +24,7 @@
 #define REQUEST_MAX_BYTES (768U << 10)
 #define NUMBER_BYTES 5 /* of a request's number */
 #define PLACES_SHOWN 20
+#define ATTEMPTS_MAX 3 /* a retry can move on to another topic between the scan and the request */
 #define MIRROR_POLL_US 250000
 #define LISTEN_MS 30000 /* a node gives the partitions' leaders time for an election */
 
@@ -32,6 +34,7 @@ struct erase_args {
     struct key_args key;
     bool dry_run;
     bool skip_scan;
+    bool no_wait;
     bool yes;
 };
 
@@ -51,8 +54,11 @@ struct erasure {
     struct key_forms *encoded; /* for each key */
     struct form *forms;        /* sorted */
     size_t n_forms;
-    const char *lagging; /* a topic that is behind its mirror's source */
-    bool is_unread;      /* the scan has not seen all records */
+    const char *lagging;                 /* a topic that is behind its mirror's source */
+    Cairn__Native__EraseResponse *check; /* what the node said before it got the keys; NULL: it refuses them */
+    struct key_scan scan;                /* with the results of the last reading */
+    uint64_t request;                    /* its number */
+    bool other_checksums[UINT16_MAX + 1];
     bool has_records[KEYS_MAX];
     bool is_marked[KEYS_MAX]; /* for warn_of_marked() */
 };
@@ -68,7 +74,11 @@ static const struct arg key_table[] = {
     {"dry-run", 0, ARG_FLAG, offsetof(struct erase_args, dry_run), NULL,
      "only read the topics, and count the records with these keys"},
     {"skip-scan", 0, ARG_FLAG, offsetof(struct erase_args, skip_scan), NULL,
-     "do not read the topics first, and so miss other encodings of the keys", ARG_DANGEROUS},
+     "neither read the topics nor wait, and so leave copies and other encodings, and write no tombstones",
+     ARG_DANGEROUS},
+    {"no-wait", 0, ARG_FLAG, offsetof(struct erase_args, no_wait), NULL,
+     "return when the request is accepted; with erase.deadline.ms, the records stay readable until the next round"},
+    ARG_DEFAULT_WAIT(offsetof(struct erase_args, no_wait)),
     {"yes", 'y', ARG_FLAG, offsetof(struct erase_args, yes), NULL, "erase them without asking"},
     {0},
 };
@@ -246,57 +256,113 @@ static void warn_of_keys(struct erasure *e)
     warn_of_marked(e, "a topic has this name, but it counts as a key. Separate several topics with commas");
 }
 
-static void warn_if_compacted(const struct erasure *e, const char *topic)
-{
-    struct cairn_topic_info *info = NULL;
-    struct cairn_error error;
+/* ---- reading ---- */
 
-    if (cairn_admin_describe_topic(e->cli->client, topic, e->cli->timeout_ms, &info, &error) != 0) {
-        return; /* the request fails too, and says why */
+/* False: @copy is no topic of this cluster that can be read. */
+static bool role_of(const Cairn__Native__ErasureItem *copy, enum key_topic_role *role)
+{
+    if (strcmp(copy->kind, "retry") == 0 || strcmp(copy->kind, "dead_letters") == 0) {
+        *role = KEY_TOPIC_FAILURES;
+    } else if (strcmp(copy->kind, "schedule_target") == 0) {
+        *role = KEY_TOPIC_TARGET;
+    } else if (strcmp(copy->kind, "schedule") == 0 || strcmp(copy->kind, "restored") == 0) {
+        *role = KEY_TOPIC_RELATED;
+    } else {
+        return false;
     }
-    for (size_t i = 0; i < info->config_count; i++) {
-        if (strcmp(info->configs[i].name, "cleanup.policy") == 0 && strstr(info->configs[i].value, "compact") != NULL) {
-            (void)fprintf(stderr,
-                          "cairn: note: %s is compacted. Its readers do not learn of the deletion unless the last "
-                          "record of each key is a tombstone, which stays for delete.retention.ms\n",
-                          escaped(topic));
-        }
-    }
-    cairn_topic_info_free(info);
+    return true;
 }
 
-/* ---- counting ---- */
-
-/* The erasure itself needs neither the permission nor the time to read, so only a dry run insists on all records. */
-static int scan_topics(struct erasure *e, const Cairn__Native__EraseResponse *check, json_t *document)
+static void add_topic(struct key_scan *scan, const char *name, enum key_topic_role role)
 {
-    struct key_scan scan = {.cli = e->cli,
-                            .topics = &e->args.topics,
-                            .args = &e->args.key,
-                            .keys = e->encoded,
-                            .n_keys = e->n_keys,
-                            .deadline_ns = e->args.dry_run ? 0 : clock_ns() + (e->cli->timeout_ms * 1000000ULL),
-                            .has_records = e->has_records};
-    int n_absent = 0;
-
-    for (size_t i = 0; check != NULL && i < check->n_copies; i++) {
-        for (size_t k = 0; strcmp(check->copies[i]->kind, "forbidden") == 0 && k < e->args.topics.count; k++) {
-            scan.is_forbidden[k] |= strcmp(check->copies[i]->name, e->args.topics.items[k]) == 0;
+    for (size_t i = 0; i < scan->n_topics; i++) {
+        if (strcmp(scan->topics[i].name, name) == 0) {
+            return;
         }
     }
-    int rv = check != NULL ? key_scan_run(&scan) : EXIT_FAILED;
-    e->is_unread = rv != EXIT_OK;
-    if (rv != EXIT_OK) {
-        return e->args.dry_run ? rv : EXIT_OK;
+    scan->topics[scan->n_topics++] = (struct key_topic){.name = name, .role = role};
+}
+
+/* The named topics, and all that may have copies of their records. */
+static int choose_topics(struct erasure *e)
+{
+    enum key_topic_role role;
+
+    e->scan = (struct key_scan){.cli = e->cli,
+                                .topics = calloc(e->args.topics.count + e->check->n_copies, sizeof *e->scan.topics),
+                                .args = &e->args.key,
+                                .keys = e->encoded,
+                                .n_keys = e->n_keys,
+                                .has_records = e->has_records};
+    if (e->scan.topics == NULL) {
+        (void)fprintf(stderr, "cairn: out of memory\n");
+        return EXIT_FAILED;
     }
+    for (size_t i = 0; i < e->args.topics.count; i++) {
+        add_topic(&e->scan, e->args.topics.items[i], KEY_TOPIC_NAMED);
+    }
+    for (size_t i = 0; i < e->check->n_copies; i++) {
+        const Cairn__Native__ErasureItem *copy = e->check->copies[i];
+        if (strcmp(copy->kind, "forbidden") == 0) {
+            (void)fprintf(stderr, "cairn: reading %s needs the permission Read\n", escaped(copy->name));
+            return EXIT_FAILED;
+        }
+        if (role_of(copy, &role)) {
+            add_topic(&e->scan, copy->name, role);
+        }
+    }
+    return EXIT_OK;
+}
+
+struct totals {
+    int64_t n_named;  /* records of the keys in the named topics, ... */
+    int64_t n_copies; /* ... and their copies in others */
+    int64_t n_left;
+    bool is_named_unread;
+    const char *unread; /* a topic that was not read to its end */
+};
+
+static struct totals totals_of(const struct key_scan *scan)
+{
+    struct totals sum = {0};
+
+    for (const struct key_topic *topic = scan->topics; topic < scan->topics + scan->n_topics; topic++) {
+        if (topic->role == KEY_TOPIC_NAMED) {
+            sum.n_named += topic->n_records;
+            sum.is_named_unread = sum.is_named_unread || !topic->is_read;
+        } else {
+            sum.n_copies += topic->n_records;
+        }
+        sum.n_left += topic->n_left;
+        sum.unread = topic->is_read ? sum.unread : topic->name;
+    }
+    return sum;
+}
+
+static struct totals scan_topics(struct erasure *e, bool warns)
+{
+    bool has_limit = e->cli->timeout_given && !e->args.dry_run;
+
+    e->scan.deadline_ns = has_limit ? clock_ns() + (e->cli->timeout_ms * 1000000ULL) : 0;
+    e->scan.warns = warns;
+    key_scan_run(&e->scan);
+    return totals_of(&e->scan);
+}
+
+static void report_counts(struct erasure *e, json_t *document)
+{
+    int n_absent = 0;
+
     json_object_set_new(document, "records", json_object());
     json_object_set_new(document, "not_erased", json_object());
-    for (size_t i = 0; i < e->args.topics.count; i++) {
-        const char *topic = e->args.topics.items[i];
-        json_object_set_new(json_object_get(document, "records"), topic, json_integer(scan.n_records[i]));
-        json_object_set_new(json_object_get(document, "not_erased"), topic, json_integer(scan.n_left[i]));
+    for (const struct key_topic *topic = e->scan.topics; topic < e->scan.topics + e->scan.n_topics; topic++) {
+        if (topic->role != KEY_TOPIC_NAMED && topic->n_records + topic->n_left == 0) {
+            continue;
+        }
+        json_object_set_new(json_object_get(document, "records"), topic->name, json_integer(topic->n_records));
+        json_object_set_new(json_object_get(document, "not_erased"), topic->name, json_integer(topic->n_left));
         if (e->args.dry_run && !e->cli->json) {
-            printf("%s: %" PRId64 " record%s\n", topic, scan.n_records[i], scan.n_records[i] == 1 ? "" : "s");
+            printf("%s: %" PRId64 " record%s\n", topic->name, topic->n_records, topic->n_records == 1 ? "" : "s");
         }
     }
     for (int i = 0; i < e->n_keys; i++) {
@@ -311,7 +377,6 @@ static int scan_topics(struct erasure *e, const Cairn__Native__EraseResponse *ch
                       n_absent, e->n_keys);
         warn_of_marked(e, "no record has the key");
     }
-    return EXIT_OK;
 }
 
 /* ---- a standby ---- */
@@ -393,31 +458,44 @@ static int ask(const struct erasure *e, const Cairn__Native__EraseRequest *reque
                      (void *)response, error);
 }
 
-/* A dry run sends no keys. *@response is that of the last request. */
-static int submit(struct erasure *e, Cairn__Native__EraseResponse **response)
+static bool waits(const struct erasure *e)
 {
-    static ProtobufCBinaryData keys[REQUEST_KEYS_MAX];
-    Cairn__Native__EraseRequest request = request_without_keys(e);
-    Cairn__Native__KeyChecksums checksums = CAIRN__NATIVE__KEY_CHECKSUMS__INIT;
-    uint32_t values[ERASED_KEYS_COMPARED];
-    size_t next = e->args.dry_run ? e->n_forms : 0;
-    struct cairn_error error;
-    uint64_t random;
+    return !e->args.dry_run && !e->args.skip_scan && !e->args.no_wait;
+}
 
-    request.action = CAIRN__NATIVE__ERASE_ACTION__ERASE_KEYS;
-    request.keys = keys;
-    request.dry_run = e->args.dry_run;
-    if (getrandom(&random, sizeof random, 0) != sizeof random) {
-        perror("cairn: getrandom");
+/* Before cluster version 15, a node can only erase all records of a key from a topic. The caller frees the list. */
+static int add_copy_topics(const struct erasure *e, Cairn__Native__EraseRequest *request)
+{
+    request->copy_topics = (char **)calloc(e->scan.n_topics + 1, sizeof *request->copy_topics);
+    if (request->copy_topics == NULL) {
+        (void)fprintf(stderr, "cairn: out of memory\n");
         return EXIT_FAILED;
     }
-    request.request = e->args.dry_run ? 0 : (random >> (64 - (8 * NUMBER_BYTES))) + 1;
+    for (size_t i = 0; i < e->scan.n_topics && e->check->has_version_15; i++) {
+        if (e->scan.topics[i].role != KEY_TOPIC_NAMED && e->scan.topics[i].n_records > 0) {
+            request->copy_topics[request->n_copy_topics++] = (char *)(uintptr_t)e->scan.topics[i].name;
+        }
+    }
+    return EXIT_OK;
+}
+
+/* Sends the keys in as many parts as they need. *@response is that of the last one. */
+static int send_keys(const struct erasure *e, Cairn__Native__EraseRequest request, bool has_checksums,
+                     Cairn__Native__EraseResponse **response)
+{
+    static ProtobufCBinaryData keys[REQUEST_KEYS_MAX];
+    Cairn__Native__KeyChecksums checksums = CAIRN__NATIVE__KEY_CHECKSUMS__INIT;
+    size_t keys_max = REQUEST_KEYS_MAX / (request.n_copy_topics > 0 ? request.n_topics : 1);
+    uint32_t values[ERASED_KEYS_COMPARED];
+    struct cairn_error error;
+
+    request.keys = keys;
     request.checksums = &checksums;
     checksums.values = values;
-    do {
-        bool is_first = *response == NULL;
+    for (size_t next = 0; next < e->n_forms;) {
+        bool is_first = next == 0;
         size_t bytes = 0;
-        for (request.n_keys = 0; next < e->n_forms && request.n_keys < REQUEST_KEYS_MAX; next++) {
+        for (request.n_keys = 0; next < e->n_forms && request.n_keys < keys_max; next++) {
             bytes += e->forms[next].bytes.len;
             if (bytes > REQUEST_MAX_BYTES && request.n_keys > 0) {
                 break;
@@ -425,7 +503,7 @@ static int submit(struct erasure *e, Cairn__Native__EraseResponse **response)
             keys[request.n_keys++] = e->forms[next].bytes;
         }
         request.more = next < e->n_forms;
-        if (!request.more && !e->args.dry_run && e->lagging == NULL) { /* else the standby still lacks the erasure */
+        if (!request.more && has_checksums) {
             sample_keys(e, &checksums);
         }
         message_free(*response);
@@ -433,115 +511,345 @@ static int submit(struct erasure *e, Cairn__Native__EraseResponse **response)
             (void)fputs(is_first ? "" : "cairn: only some of the keys were accepted: repeat the command\n", stderr);
             return cli_fail(&error);
         }
-    } while (next < e->n_forms);
+    }
     return EXIT_OK;
 }
 
-static bool belongs_to_groups(const Cairn__Native__ErasureItem *copy)
+/* A repetition is a further part of the same request. */
+static int submit(struct erasure *e, Cairn__Native__EraseResponse **response)
 {
-    return strcmp(copy->kind, "retry") == 0 || strcmp(copy->kind, "dead_letters") == 0;
+    bool is_first = *response == NULL;
+    int rv = sort_forms(e, e->encoded);
+    Cairn__Native__EraseRequest request = request_without_keys(e);
+    request.action = CAIRN__NATIVE__ERASE_ACTION__ERASE_KEYS;
+    request.request = e->request;
+    request.at_once = waits(e) && e->check != NULL && e->check->has_version_15;
+    if (rv == EXIT_OK) {
+        rv = add_copy_topics(e, &request);
+    }
+    if (rv == EXIT_OK) { /* a standby that lags still lacks the erasure */
+        rv = send_keys(e, request, is_first && e->lagging == NULL, response);
+    }
+    free((void *)request.copy_topics);
+    return rv;
 }
 
-/* The node names the retry and dead-letter topics of all groups. Those of groups that read other topics go to @others,
- * because such a group may have read these topics before its present offsets. */
-static void sort_copies(const struct erasure *e, const Cairn__Native__EraseResponse *r, json_t *copies, json_t *others)
+/* Only the values tell where tombstones are needed, so nothing may be erased before these are written. */
+static int write_tombstones(struct erasure *e, json_t *document)
 {
-    json_t *names = json_object();
+    int64_t n = 0;
+    int rv = EXIT_OK;
 
-    for (size_t i = 0; i < r->n_copies; i++) {
-        if (belongs_to_groups(r->copies[i])) {
-            json_object_set_new(names, r->copies[i]->name, json_null());
-        }
+    for (size_t i = 0; i < e->scan.n_topics && e->scan.topics[i].role == KEY_TOPIC_NAMED && rv == EXIT_OK; i++) {
+        rv = key_tombstones_write(e->cli, e->scan.topics[i].name, e->scan.topics[i].values, e->request, &n);
     }
-    group_topics_judge(e->cli, &e->args.topics, names);
-    for (size_t i = 0; i < r->n_copies; i++) {
-        bool is_other = belongs_to_groups(r->copies[i]) && json_is_false(json_object_get(names, r->copies[i]->name));
-        json_array_append_new(is_other ? others : copies, message_json(r->copies[i]));
-    }
-    json_decref(names);
+    json_object_set_new(document, "tombstones", json_integer(n));
+    return rv;
 }
 
-static void report(const struct erasure *e, const Cairn__Native__EraseResponse *r, json_t *document)
+/* Asks with a dry run, which also checks the topics that have copies. */
+static int check_request(const struct erasure *e)
 {
-    json_t *copies = json_array();
-    json_t *others = json_array();
+    Cairn__Native__EraseRequest request = request_without_keys(e);
+    Cairn__Native__EraseResponse *response = NULL;
+    struct cairn_error error;
+    int rv = add_copy_topics(e, &request);
 
-    json_object_set_new(document, "copies", copies);
-    json_object_set_new(document, "copies_omitted", json_integer(r->copies_omitted));
-    json_object_set_new(document, "of_other_groups", others);
-    json_object_set_new(document, "request", json_integer((json_int_t)r->request));
-    sort_copies(e, r, copies, others);
-    if (r->warning[0] != '\0') {
-        (void)fprintf(stderr, "cairn: warning: %s\n", escaped(r->warning));
+    if (rv == EXIT_OK && request.n_copy_topics > 0 && ask(e, &request, &response, &error) != 0) {
+        rv = cli_fail(&error);
     }
-    for (size_t i = 0; i < r->n_copies; i++) {
-        if (strcmp(r->copies[i]->kind, "deleted") == 0) {
-            (void)fprintf(stderr, "cairn: warning: %s: %s\n", escaped(r->copies[i]->name), escaped(r->copies[i]->text));
-        }
+    free((void *)request.copy_topics);
+    message_free(response);
+    return rv;
+}
+
+static int scan_before(struct erasure *e, json_t *document)
+{
+    int rv = choose_topics(e);
+
+    if (rv == EXIT_OK && scan_topics(e, !waits(e)).is_named_unread) {
+        rv = EXIT_FAILED;
     }
-    if (e->is_unread) {
-        (void)fprintf(stderr, "cairn: warning: not all records were read, so other encodings of the keys may stay. "
-                              "To find them, run the command with --dry-run\n");
+    if (rv == EXIT_OK) {
+        report_counts(e, document);
+        rv = check_request(e);
     }
-    if (e->cli->json) {
-        json_print(json_incref(document));
-        return;
+    if (rv == EXIT_OK) {
+        rv = write_tombstones(e, document);
     }
-    if (e->args.dry_run) {
-        printf("Dry run: nothing was erased.\n");
-    } else {
-        printf("Accepted %d key%s. The records stay readable until %s.\n", e->n_keys, e->n_keys == 1 ? "" : "s",
-               r->deadline_ms != 0 ? "the next round has erased them. To hurry: cairn erase now --wait"
-                                   : "a round has erased them, which begins by itself: cairn erase describe");
+    if (rv != EXIT_OK) {
+        (void)fprintf(stderr, "cairn: nothing was erased. Correct this and repeat the command. Or add --skip-scan, "
+                              "which leaves copies and other encodings of the keys, and writes no tombstones\n");
     }
-    if (r->request != 0) {
-        (void)fflush(stdout);
-        (void)fprintf(stderr, "cairn: to see how many were erased: cairn erase describe --request %" PRIu64 "\n",
-                      r->request);
-    }
-    for (size_t i = 0, shown = 0; i < json_array_size(copies); i++) {
-        const json_t *copy = json_array_get(copies, i);
-        if (strcmp(json_string_value(json_object_get(copy, "kind")), "deleted") == 0) {
-            continue; /* it has had a warning */
-        }
-        printf("%s  %s: %s\n", shown++ == 0 ? "\nThese may have copies, so erase the keys there too:\n" : "",
-               escaped(json_string_value(json_object_get(copy, "name"))),
-               escaped(json_string_value(json_object_get(copy, "text"))));
-    }
-    if (r->copies_omitted > 0) {
-        printf("  and %" PRIu32 " more: cairn topic list\n", r->copies_omitted);
-    }
-    if (json_array_size(others) > 0) {
-        printf("\nRetry and dead-letter topics of groups that now read other topics: %zu. They can have copies only if "
-               "a group has read these topics earlier. --json lists them.\n",
-               json_array_size(others));
-    }
+    return rv;
 }
 
 /* A request that will be refused does not wait for a mirror or the scan. It is still sent, for the audit log. */
 static int prepare(struct erasure *e, json_t *document)
 {
     Cairn__Native__EraseRequest request = request_without_keys(e);
-    Cairn__Native__EraseResponse *check = NULL;
     struct cairn_error error;
 
-    if (ask(e, &request, &check, &error) != 0 && cairn_error_retriable(error.code) &&
+    if (ask(e, &request, &e->check, &error) != 0 && cairn_error_retriable(error.code) &&
         error.code != CAIRN_ERR_UNKNOWN_TOPIC) {
         return cli_fail(&error);
     }
-    if (check != NULL) {
-        await_mirrors(e, check);
+    if (e->check == NULL) {
+        return EXIT_OK;
     }
+    await_mirrors(e, e->check);
     json_object_set_new(document, "mirror_behind", json_boolean(e->lagging != NULL));
-    int rv = e->args.skip_scan ? EXIT_OK : scan_topics(e, check, document);
-    message_free(check);
-    return rv == EXIT_OK ? sort_forms(e, e->encoded) : rv;
+    return e->args.skip_scan ? EXIT_OK : scan_before(e, document);
+}
+
+/* ---- the result ---- */
+
+/* The JSON has all places that may have copies. The text has only those that the command does not read. */
+static void report_copies(const struct erasure *e, const Cairn__Native__EraseResponse *r, json_t *document)
+{
+    json_t *copies = json_array();
+    enum key_topic_role role;
+    size_t n_shown = 0;
+
+    json_object_set_new(document, "copies", copies);
+    json_object_set_new(document, "copies_omitted", json_integer(r->copies_omitted));
+    json_object_set_new(document, "request", json_integer((json_int_t)r->request));
+    if (r->warning[0] != '\0') {
+        (void)fprintf(stderr, "cairn: warning: %s\n", escaped(r->warning));
+    }
+    for (size_t i = 0; i < r->n_copies; i++) {
+        const Cairn__Native__ErasureItem *copy = r->copies[i];
+        json_array_append_new(copies, message_json(copy));
+        if (role_of(copy, &role) && !e->args.skip_scan) {
+            continue;
+        }
+        if (strcmp(copy->kind, "deleted") == 0) {
+            (void)fprintf(stderr, "cairn: warning: %s: %s\n", escaped(copy->name), escaped(copy->text));
+        } else if (!e->cli->json) {
+            printf("%s  %s: %s\n", n_shown++ == 0 ? "These may have copies, so erase the keys there too:\n" : "",
+                   escaped(copy->name), escaped(copy->text));
+        }
+    }
+}
+
+static void report_acceptance(const struct erasure *e, const Cairn__Native__EraseResponse *r)
+{
+    const char *until = "a round has erased them, which begins by itself: cairn erase describe";
+
+    if (r->deadline_ms != 0 && !r->deadline_is_default) {
+        until = "the next round has erased them. To hurry: cairn erase now --wait";
+    }
+    if (!e->cli->json && !waits(e)) {
+        printf("Accepted %d key%s. The records stay readable until %s.\n", e->n_keys, e->n_keys == 1 ? "" : "s", until);
+    } else if (!e->cli->json) {
+        printf("Accepted %d key%s.\n", e->n_keys, e->n_keys == 1 ? "" : "s");
+    }
+    (void)fflush(stdout);
+    (void)fprintf(stderr, "cairn: to see how many were erased: cairn erase describe --request %" PRIu64 "\n",
+                  r->request);
+}
+
+static bool is_unapplied(const ErasedKeys *keys, uint32_t checksum)
+{
+    for (size_t i = 0; keys != NULL && keys->unapplied != NULL && i < keys->unapplied->n_checksums; i++) {
+        if (keys->unapplied->checksums[i] == checksum) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Ends the finding erasure_not_restored for the keys that were erased from @topic again. The finding has only their
+ * checksums, so it stays where another key in the topic may be the one that it means. */
+static int confirm_repetition(const struct erasure *e, const char *topic)
+{
+    Cairn__Native__EraseRequest request = CAIRN__NATIVE__ERASE_REQUEST__INIT;
+    Cairn__Native__KeyChecksums checksums = CAIRN__NATIVE__KEY_CHECKSUMS__INIT;
+    Cairn__Native__EraseResponse *response = NULL;
+    uint32_t values[ERASED_KEYS_COMPARED];
+    TopicDescription *info = NULL;
+    struct cairn_error error;
+    size_t n = 0;
+    int rv = mirrors_describe_topic(e->cli, topic, &info, &error);
+
+    checksums.values = values;
+    sample_keys(e, &checksums);
+    for (size_t i = 0; rv == 0 && i < checksums.n_values; i++) {
+        if (!is_unapplied(info->erased_keys, values[i])) {
+            continue;
+        }
+        if (e->other_checksums[values[i]]) {
+            (void)fprintf(stderr,
+                          "cairn: note: the finding erasure_not_restored stays, because it may mean another key in %s. "
+                          "If you have repeated its request, run \"cairn erase confirm\"\n",
+                          escaped(topic));
+        } else {
+            values[n++] = values[i];
+        }
+    }
+    checksums.n_values = n;
+    request.action = CAIRN__NATIVE__ERASE_ACTION__ERASE_CONFIRM;
+    request.topics = (char **)(uintptr_t)&topic;
+    request.n_topics = 1;
+    request.checksums = &checksums;
+    if (n > 0) {
+        rv = ask(e, &request, &response, &error);
+    }
+    message_free(response);
+    message_free(info);
+    return rv == 0 ? EXIT_OK : cli_fail(&error);
+}
+
+/* Waits until the records are unreadable, and reads all topics again. */
+static int await_and_scan(struct erasure *e, Cairn__Native__EraseResponse **response)
+{
+    bool is_selective = e->check->has_version_15;
+    int rv = EXIT_OK;
+
+    e->scan.other_checksums = e->other_checksums;
+    for (int attempt = 1; rv == EXIT_OK; attempt++) {
+        if ((*response)->warning[0] != '\0') {
+            (void)fprintf(stderr, "cairn: the records stay readable until there is room to erase them\n");
+            return EXIT_FAILED;
+        }
+        rv = erase_await_unreadable(e->cli, e->request, !is_selective && e->check->deadline_ms != 0);
+        if (rv != EXIT_OK) {
+            return rv;
+        }
+        struct totals sum = scan_topics(e, true);
+        if (sum.n_named > 0 || sum.n_copies == 0 || !is_selective || attempt == ATTEMPTS_MAX) {
+            break;
+        }
+        rv = submit(e, response);
+    }
+    return rv;
+}
+
+/* A deleted topic cannot be read, and an undelete would bring its records back. */
+static bool has_deleted_copy(const Cairn__Native__EraseResponse *r)
+{
+    for (size_t i = 0; i < r->n_copies; i++) {
+        if (strcmp(r->copies[i]->kind, "deleted") == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Whether the last scan has found nothing that stays. If not, it says why. */
+static bool leaves_nothing(const struct erasure *e)
+{
+    struct totals sum = totals_of(&e->scan);
+    const char *prefix = "cairn: the erasure is incomplete:";
+
+    if (sum.unread != NULL) {
+        (void)fprintf(stderr, "%s %s may have copies, and was not read. Correct this and repeat the command\n", prefix,
+                      escaped(sum.unread));
+    } else if (e->check->copies_omitted > 0) {
+        (void)fprintf(stderr, "%s too many other places may have copies. Name fewer topics\n", prefix);
+    } else if (sum.n_copies > 0 && !e->check->has_version_15) {
+        (void)fprintf(stderr,
+                      "%s retries or dead letters stay. Run \"cairn cluster upgrade --finalize\" and repeat the "
+                      "command, or name their topics, which --dry-run lists\n",
+                      prefix);
+    } else if (waits(e) && sum.n_named + sum.n_copies > 0) {
+        (void)fprintf(stderr,
+                      "%s records with these keys were written after the request. Stop the applications that "
+                      "write them, and repeat the command\n",
+                      prefix);
+    } else if (sum.n_left > 0 || e->lagging != NULL || has_deleted_copy(e->check)) {
+        (void)fprintf(stderr, "%s see the warnings above\n", prefix);
+    } else {
+        return true;
+    }
+    return false;
+}
+
+static int conclude(struct erasure *e, Cairn__Native__EraseResponse **response, json_t *document)
+{
+    struct totals found = totals_of(&e->scan);
+    int rv = EXIT_OK;
+
+    if (e->args.skip_scan) {
+        return EXIT_OK;
+    }
+    if (e->check == NULL) {
+        (void)fprintf(stderr, "cairn: the topics were not read, because the request was refused at first. Repeat it\n");
+        return EXIT_FAILED;
+    }
+    if (waits(e)) {
+        rv = await_and_scan(e, response);
+    }
+    if (rv == EXIT_OK && !leaves_nothing(e)) {
+        rv = EXIT_FAILED;
+    }
+    if (rv != EXIT_OK || !waits(e)) {
+        return rv;
+    }
+    json_object_set_new(document, "checked", json_true());
+    if (!e->cli->json) {
+        int64_t n = found.n_named + found.n_copies;
+        printf("Erased %" PRId64 " record%s. No readable copy was found in this cluster.\n", n, n == 1 ? "" : "s");
+    }
+    for (size_t i = 0; i < e->args.topics.count && e->check->has_version_15 && rv == EXIT_OK; i++) {
+        rv = confirm_repetition(e, e->args.topics.items[i]);
+    }
+    return rv;
+}
+
+static int erase_records(struct erasure *e, json_t *document)
+{
+    Cairn__Native__EraseResponse *response = NULL;
+
+    if (getrandom(&e->request, sizeof e->request, 0) != sizeof e->request) {
+        perror("cairn: getrandom");
+        return EXIT_FAILED;
+    }
+    e->request = (e->request >> (64 - (8 * NUMBER_BYTES))) + 1;
+    int rv = prepare(e, document);
+
+    if (rv == EXIT_OK) {
+        rv = submit(e, &response);
+    }
+    if (rv == EXIT_OK) {
+        report_acceptance(e, response);
+        report_copies(e, response, document);
+        rv = conclude(e, &response, document);
+    }
+    message_free(response);
+    return rv;
+}
+
+/* A dry run sends no keys. */
+static int count_records(struct erasure *e, json_t *document)
+{
+    Cairn__Native__EraseRequest request = request_without_keys(e);
+    struct cairn_error error;
+
+    request.action = CAIRN__NATIVE__ERASE_ACTION__ERASE_KEYS;
+    request.dry_run = true;
+    if (ask(e, &request, &e->check, &error) != 0) {
+        return cli_fail(&error);
+    }
+    int rv = choose_topics(e);
+    if (rv != EXIT_OK) {
+        return rv;
+    }
+    struct totals sum = scan_topics(e, true);
+    if (sum.is_named_unread) {
+        return EXIT_FAILED;
+    }
+    report_counts(e, document);
+    if (!e->cli->json) {
+        printf("Dry run: nothing was erased.\n");
+    }
+    report_copies(e, e->check, document);
+    return sum.unread == NULL ? EXIT_OK : EXIT_FAILED;
 }
 
 static int erase(struct erasure *e)
 {
-    json_t *document = json_pack("{s:i, s:b}", "keys", e->n_keys, "accepted", !e->args.dry_run);
-    Cairn__Native__EraseResponse *response = NULL;
+    json_t *document = json_pack("{s:i, s:b, s:b}", "keys", e->n_keys, "accepted", !e->args.dry_run, "checked", false);
     char action[96];
     char names[300] = "";
 
@@ -550,25 +858,17 @@ static int erase(struct erasure *e)
     for (size_t i = 0; i < e->args.topics.count; i++) {
         (void)snprintf(names + strlen(names), sizeof names - strlen(names), "%s%s", i > 0 ? "," : "",
                        e->args.topics.items[i]);
-        warn_if_compacted(e, e->args.topics.items[i]);
     }
     int rv = e->args.dry_run ? EXIT_OK : cli_confirm_at_terminal(e->cli, e->args.yes, action, names);
     if (rv == EXIT_OK) {
         rv = sort_forms(e, e->encoded);
     }
-    if (rv == EXIT_OK && !e->args.dry_run) {
-        rv = prepare(e, document);
-    }
     if (rv == EXIT_OK) {
-        rv = submit(e, &response);
+        rv = e->args.dry_run ? count_records(e, document) : erase_records(e, document);
     }
-    if (rv == EXIT_OK && e->args.dry_run) {
-        rv = scan_topics(e, response, document);
+    if (e->cli->json && json_object_get(document, "request") != NULL) {
+        json_print(json_incref(document));
     }
-    if (rv == EXIT_OK) {
-        report(e, response, document);
-    }
-    message_free(response);
     json_decref(document);
     return rv;
 }
@@ -597,6 +897,11 @@ static int run_key(struct cli *cli, const struct command *command, int argc, cha
         rv = erase(&e);
     }
     key_forms_free(e.encoded, e.encoded != NULL ? e.n_keys : 0);
+    for (size_t i = 0; i < e.scan.n_topics; i++) {
+        json_decref(e.scan.topics[i].values);
+    }
+    free(e.scan.topics);
+    message_free(e.check);
     free(e.forms);
     free(e.file_text);
     return rv;
@@ -611,10 +916,11 @@ const struct command command_erase_key = {
                 "  cairn erase key accounts 17 --key-format long\n"
                 "  cairn erase key orders,payments --keys-file customers.txt\n",
     .notes =
-        "The next round erases the records that exist now; later ones stay. The command first reads the topics, for "
-        "at most --timeout unless it is a dry run. With --key-schema or --key-format json, it erases the key under "
-        "every schema that it finds. It warns of any other record that \"cairn consume\" can show with that key, or "
-        "with a key that shares its fields. The cluster never stores a key: it keeps a salted hash until one round "
+        "The command reads the topics, and erases each key in every encoding that decodes to exactly that key, with "
+        "its retries and dead letters. In a compacted topic it first writes a tombstone. It waits until the records "
+        "are unreadable, reads the topics again, and exits with status 1 if any record has or may have one of the "
+        "keys. Each of these steps takes at most --timeout, if that is given. The cluster never stores a key: it keeps "
+        "a salted hash until one round "
         "later. In the file, blank lines and the blanks or quotes around a key do not count. Tiered topics and those "
         "with deletion.protection are refused. The command also checks that there is enough disk space to rewrite "
         "each partition. A partition can have at most 200,000 keys waiting.",

@@ -5,14 +5,22 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "client/cli/mirror/mirrors.h"
 #include "client/cli/records/coded.h"
 #include "client/cli/records/range_reader.h"
+#include "client/cli/topics/key_tombstones.h"
+#include "proto/native/erased_keys.h"
+#include "proto/native/merge.h"
+#include "proto/record/record_iter.h"
+#include "proto/record/record_origin.h"
 #include "proto/schema/schema_id.h"
 
 #define NUMBER_MAX_BYTES 16 /* of a key that is an int, a long or a UUID */
 /* In place of the format that would erase a record. */
 #define UNSURE KEY_FORMATS
 #define RELATED (KEY_FORMATS + 1)
+#define UNDECODED (KEY_FORMATS + 2)
+#define UNNAMED (KEY_FORMATS + 3) /* its topic is not named, and it is not known to be a copy */
 #define KEYS_PER_FIELD_MAX 64 /* a field that more keys share tells nothing, so they are found by their other ones */
 
 /* A key as it is shown, without the differences between spellings of the same JSON. */
@@ -48,9 +56,11 @@ struct reader {
     json_t *bare;
     bool is_outdated; /* @bare has changed, so the records before must be read again */
     bool is_late;     /* the deadline has ended the reading */
+    bool has_trees;   /* a key in a named topic is an object or an array, which users can spell in many ways */
+    json_t *topics;   /* all that exist: whether the user has named it */
     size_t topic;
     int32_t partition;
-    struct left left[ARG_LIST_MAX][RELATED + 1];
+    struct left (*left)[UNNAMED + 1]; /* for each topic */
 };
 
 /* ---- names ---- */
@@ -156,8 +166,13 @@ static bool decode(struct reader *r, struct coded *view, struct cairn_record *re
 {
     const void *stored = record->key;
 
-    coded_read(view, r->scan->topics->items[r->topic], r->partition, record, (bool[]){false, true});
+    coded_read(view, r->scan->topics[r->topic].name, r->partition, record, (bool[]){false, true});
     return record->key != stored;
+}
+
+static bool names_bytes(enum key_format format)
+{
+    return format == KEY_HEX || format == KEY_BASE64;
 }
 
 /* A schema may show a key differently from how it was typed, for example with the defaults of its fields. */
@@ -165,8 +180,14 @@ static void add_key(struct reader *r, int i)
 {
     const struct key_forms *key = &r->scan->keys[i];
     json_t *json = json_loads(key->text, JSON_DECODE_ANY | JSON_ALLOW_NUL, NULL);
+    enum key_format format = key_format_named(r->scan->args->format);
+    bool is_text = format == KEY_TEXT && !key->is_serialized;
 
-    add_name(r, i, key->text, strlen(key->text), key->is_serialized && json != NULL);
+    /* A key that is typed as text or as a number is the same key when a schema has encoded it. */
+    add_name(r, i, key->text, strlen(key->text), key->is_serialized ? json != NULL : !names_bytes(format));
+    if (is_text || format == KEY_UUID) {
+        put(r->names[NAME_STRING], key->text, strlen(key->text), json_integer(i));
+    }
     add_fields(r, json);
     json_decref(json);
     for (const ProtobufCBinaryData *form = key->exact.items; form < key->exact.items + key->exact.n; form++) {
@@ -188,6 +209,7 @@ struct match {
     bool is_same;           /* the user has named it, only in another encoding */
     enum key_format format; /* that names it */
     bool is_related;        /* without @key: it may still be that person's */
+    bool is_undecoded;      /* likewise, because its schema cannot be read */
 };
 
 static bool includes(const json_t *all, json_t *some)
@@ -219,17 +241,43 @@ static bool is_related(const struct reader *r, json_t *json)
     return found;
 }
 
-static struct match match_text(const struct reader *r, const struct cairn_record *record, bool is_decoded)
+static void note_checksum(const struct reader *r, const void *key, size_t size)
+{
+    if (r->scan->other_checksums != NULL && r->scan->topics[r->topic].role == KEY_TOPIC_NAMED) {
+        r->scan->other_checksums[erased_keys_checksum(key, size)] = true;
+    }
+}
+
+static struct match match_text(struct reader *r, const struct cairn_record *record, bool is_decoded)
 {
     struct name name = name_open(record->key, record->key_size);
     const json_t *same = name.kind != NAME_LOOSE ? json_object_getn(r->names[name.kind], name.text, name.size) : NULL;
+    bool is_json = is_decoded || name.kind != NAME_PLAIN;
     struct match m = {.key = same != NULL ? same : json_object_getn(r->names[NAME_LOOSE], name.text, name.size),
                       .is_same = same != NULL && (is_decoded || r->scan->args->schema == NULL),
-                      .format = is_decoded || name.kind != NAME_PLAIN ? KEY_JSON : KEY_TEXT};
+                      .format = is_json ? KEY_JSON : KEY_TEXT};
 
+    /* With a binary format, the same digits as plain text may be another producer's key. */
+    if (!is_decoded && key_format_named(r->scan->args->format) >= KEY_INT) {
+        m.is_same = false;
+    }
+    /* A request has the checksum of what the user typed. */
+    note_checksum(r, record->key, record->key_size);
+    note_checksum(r, name.text, name.size);
+    r->has_trees = r->has_trees || (name.dumped != NULL && r->scan->topics[r->topic].role == KEY_TOPIC_NAMED);
     m.is_related = m.key == NULL && name.dumped != NULL && is_related(r, name.json);
     name_close(&name);
     return m;
+}
+
+/* Whether @record, whose key was not decoded, names a schema and so may be any key. */
+static bool hides_key(const struct reader *r, const struct cairn_record *record)
+{
+    enum key_format format = key_format_named(r->scan->args->format);
+    struct schema_payload payload;
+
+    return !names_bytes(format) && coded_payload(*record, true, &payload) &&
+           !(payload.may_be_plain && format >= KEY_INT);
 }
 
 static struct match match_record(struct reader *r, const struct cairn_record *record)
@@ -245,6 +293,8 @@ static struct match match_record(struct reader *r, const struct cairn_record *re
             m.format = format;
         }
     }
+    note_checksum(r, record->key, record->key_size);
+    m.is_undecoded = !is_decoded && hides_key(r, record);
     struct cairn_record raw = *record;
     if (is_decoded && m.key == NULL && !m.is_related && decode(r, r->raw, &raw) &&
         (raw.key_size != shown.key_size || memcmp(raw.key, shown.key, raw.key_size) != 0)) {
@@ -277,8 +327,8 @@ static bool examine(struct reader *r, const struct cairn_record *record)
         (void)json_object_deln(r->found, record->key, record->key_size);
         r->is_outdated = true;
     }
-    if (m.key == NULL && m.is_related) {
-        count_left(r, record, RELATED);
+    if (m.key == NULL && (m.is_related || m.is_undecoded)) {
+        count_left(r, record, m.is_related ? RELATED : UNDECODED);
     }
     if (json_is_true(bare) || m.key == NULL) {
         return m.key != NULL;
@@ -297,37 +347,80 @@ static bool examine(struct reader *r, const struct cairn_record *record)
     return false;
 }
 
+enum origin {
+    ORIGIN_NAMED,  /* the record is in a named topic, or a copy from one */
+    ORIGIN_OTHER,  /* it has nothing to do with them */
+    ORIGIN_UNKNOWN /* it does not say, or its topic was deleted or renamed */
+};
+
+static enum origin origin_of(const struct reader *r, struct cairn_record record)
+{
+    enum key_topic_role role = r->scan->topics[r->topic].role;
+    enum origin origin = role == KEY_TOPIC_TARGET ? ORIGIN_OTHER : ORIGIN_UNKNOWN;
+    struct cairn_record_header h;
+
+    if (role == KEY_TOPIC_NAMED || role == KEY_TOPIC_RELATED) {
+        return role == KEY_TOPIC_NAMED ? ORIGIN_NAMED : ORIGIN_UNKNOWN;
+    }
+    while (origin != ORIGIN_NAMED && cairn_record_header(&record, &h)) {
+        struct record_header header = {(const uint8_t *)h.key, h.value, (int32_t)h.key_size, (int32_t)h.value_size};
+        size_t length = record_origin_length(&header);
+        const json_t *is_named = length > 0 ? json_object_getn(r->topics, h.value, length) : NULL;
+        if (is_named != NULL) {
+            origin = json_is_true(is_named) ? ORIGIN_NAMED : ORIGIN_OTHER;
+        }
+    }
+    return origin;
+}
+
 static bool take_record(void *data, const struct cairn_record *record, int64_t producer)
 {
     struct reader *r = data;
+    struct key_topic *topic = &r->scan->topics[r->topic];
 
     r->is_late = r->scan->deadline_ns != 0 && clock_ns() > r->scan->deadline_ns;
     if (record->key == NULL || r->is_late) {
         return !r->is_late;
     }
+    if (record->value == NULL && topic->values != NULL) {
+        key_tombstones_note(topic->values, r->partition, record, producer);
+        return true;
+    }
+    enum origin origin = origin_of(r, *record);
     bool is_certain = json_object_getn(r->forms, record->key, record->key_size) != NULL &&
                       json_object_getn(r->bare, record->key, record->key_size) == NULL;
-    if (is_certain || examine(r, record)) {
-        put(r->forms, record->key, record->key_size, json_true());
-        r->scan->n_records[r->topic]++;
+    if (origin == ORIGIN_OTHER || (!is_certain && !examine(r, record))) {
+        return true;
+    }
+    put(r->forms, record->key, record->key_size, json_true());
+    if (origin == ORIGIN_UNKNOWN) {
+        count_left(r, record, UNNAMED);
+        return true;
+    }
+    topic->n_records++;
+    if (topic->values != NULL) {
+        key_tombstones_note(topic->values, r->partition, record, producer);
     }
     return true;
 }
 
 static int read_topic(struct reader *r, struct cairn_consumer *consumer)
 {
-    const struct cli *cli = r->scan->cli;
-    const char *topic = r->scan->topics->items[r->topic];
-    struct cairn_topic_info *info = NULL;
+    struct cli *cli = r->scan->cli;
+    struct key_topic *result = &r->scan->topics[r->topic];
+    const char *topic = result->name;
+    TopicDescription *info = NULL;
     struct cairn_error error;
     int rv = EXIT_OK;
 
-    r->scan->n_records[r->topic] = 0;
     memset(r->left[r->topic], 0, sizeof r->left[r->topic]);
-    if (cairn_admin_describe_topic(cli->client, topic, cli->timeout_ms, &info, &error) != 0) {
+    if (mirrors_describe_topic(cli, topic, &info, &error) != 0) {
         return cli_fail(&error);
     }
-    for (r->partition = 0; rv == EXIT_OK && (uint32_t)r->partition < info->partition_count; r->partition++) {
+    if (strstr(mirrors_topic_config(info, "cleanup.policy"), "compact") != NULL) {
+        result->values = json_object();
+    }
+    for (r->partition = 0; rv == EXIT_OK && (size_t)r->partition < info->topic->n_partitions; r->partition++) {
         struct cairn_offsets at;
         rv = cairn_admin_offsets(cli->client, topic, r->partition, cli->timeout_ms, &at, &error) != 0
                  ? cli_fail(&error)
@@ -335,41 +428,39 @@ static int read_topic(struct reader *r, struct cairn_consumer *consumer)
                        cli, consumer,
                        &(struct read_range){topic, r->partition, at.log_start, at.high_watermark, r, take_record});
         if (rv == EXIT_OK && r->is_late) {
-            (void)fprintf(stderr, "cairn: warning: reading %s takes longer than --timeout\n", escaped(topic));
+            (void)fprintf(stderr, "cairn: reading %s takes longer than --timeout\n", escaped(topic));
             rv = EXIT_FAILED;
         }
     }
-    cairn_topic_info_free(info);
+    message_free(info);
     return rv;
 }
 
 /* ---- the result ---- */
 
-static void warn_of_left(const struct reader *r, size_t topic)
+static void warn_of_left(const char *topic, int format, const struct left *left)
 {
-    for (int format = KEY_TEXT; format <= RELATED; format++) {
-        const struct left *left = &r->left[topic][format];
-        if (left->n == 0) {
-            continue;
-        }
-        r->scan->n_left[topic] += left->n;
-        const char *reason = "\"cairn consume\" can show one of the keys";
-        const char *remedy = "To erase them, repeat the command for this topic with";
-        int option = format;
-        if (format == UNSURE) {
-            remedy = "Their bytes may mean another key. Check them, and show and erase them with";
-            option = KEY_HEX;
-        } else if (format == RELATED) {
-            reason = "the key has one of yours in a field, or shares its fields";
-            remedy = "To erase them, give each key as \"cairn consume --schema\" shows it, with";
-            option = KEY_JSON;
-        }
-        (void)fprintf(stderr,
-                      "cairn: warning: %s: %" PRId64 " record%s not erased although %s, such as partition %d, offset "
-                      "%" PRId64 ". %s --key-format %s\n",
-                      escaped(r->scan->topics->items[topic]), left->n, left->n == 1 ? " is" : "s are", reason,
-                      left->partition, left->offset, remedy, key_format_names[option]);
+    const char *reason = "\"cairn consume\" can show one of the keys";
+    const char *remedy = "To erase them, repeat the command for this topic with --key-format ";
+    const char *option = format < KEY_FORMATS ? key_format_names[format] : "";
+
+    if (format == UNSURE) {
+        remedy = "Their bytes may mean another key. Check them, and show and erase them with --key-format hex";
+    } else if (format == RELATED) {
+        reason = "the key has one of yours in a field, or shares its fields";
+        remedy = "To erase them, give each key as \"cairn consume --schema\" shows it, with --key-format json";
+    } else if (format == UNDECODED) {
+        reason = "the key may be one of yours under a schema that cannot be read";
+        remedy = "Check them, and show and erase them with --key-format hex";
+    } else if (format == UNNAMED) {
+        reason = "the key is one of yours and the topic may have copies";
+        remedy = "To erase all records of the keys there, name that topic too";
     }
+    (void)fprintf(stderr,
+                  "cairn: warning: %s: %" PRId64 " record%s not erased although %s, such as partition %d, offset "
+                  "%" PRId64 ". %s%s\n",
+                  escaped(topic), left->n, left->n == 1 ? " is" : "s are", reason, left->partition, left->offset,
+                  remedy, option);
 }
 
 static void report(struct reader *r)
@@ -387,59 +478,91 @@ static void report(struct reader *r)
                 json_is_true(json_object_getn(r->forms, (char *)exact->items[k].data, exact->items[k].len));
         }
     }
-    for (size_t i = 0; i < s->topics->count; i++) {
-        warn_of_left(r, i);
+    for (size_t i = 0; i < s->n_topics; i++) {
+        for (int format = KEY_TEXT; format <= UNNAMED; format++) {
+            s->topics[i].n_left += r->left[i][format].n;
+            if (s->warns && r->left[i][format].n > 0) {
+                warn_of_left(s->topics[i].name, format, &r->left[i][format]);
+            }
+        }
     }
-    coded_report(r->coded, true);
+    if (r->has_trees && s->other_checksums != NULL) {
+        memset(s->other_checksums, true, UINT16_MAX + 1);
+    }
+    if (s->warns) {
+        coded_report(r->coded, true);
+    }
 }
 
-static int read_topics(struct reader *r, struct cairn_consumer *consumer)
+static void forget_topics(struct key_scan *s)
 {
-    int rv = EXIT_OK;
+    for (struct key_topic *topic = s->topics; topic < s->topics + s->n_topics; topic++) {
+        json_decref(topic->values);
+        *topic = (struct key_topic){.name = topic->name, .role = topic->role};
+    }
+}
 
+static int list_topics(struct reader *r)
+{
+    const struct key_scan *s = r->scan;
+    struct cairn_topic_list *list = NULL;
+    struct cairn_error error;
+
+    if (cairn_admin_list_topics(s->cli->client, s->cli->timeout_ms, &list, &error) != 0) {
+        return cli_fail(&error);
+    }
+    for (size_t i = 0; i < list->count; i++) {
+        put(r->topics, list->topics[i].name, strlen(list->topics[i].name), json_false());
+    }
+    for (size_t i = 0; i < s->n_topics && s->topics[i].role == KEY_TOPIC_NAMED; i++) {
+        put(r->topics, s->topics[i].name, strlen(s->topics[i].name), json_true());
+    }
+    cairn_topic_list_free(list);
+    return EXIT_OK;
+}
+
+/* It goes on after a topic that cannot be read, so that the copies in the others are found. */
+static void read_topics(struct reader *r, struct cairn_consumer *consumer)
+{
     for (int i = 0; i < r->scan->n_keys; i++) {
         add_key(r, i);
     }
     do {
         r->is_outdated = false;
-        for (r->topic = 0; r->topic < r->scan->topics->count && rv == EXIT_OK; r->topic++) {
-            rv = r->scan->is_forbidden[r->topic] ? EXIT_OK : read_topic(r, consumer);
+        forget_topics(r->scan);
+        for (r->topic = 0; r->topic < r->scan->n_topics && !r->is_late; r->topic++) {
+            r->scan->topics[r->topic].is_read = read_topic(r, consumer) == EXIT_OK;
         }
-    } while (r->is_outdated && rv == EXIT_OK);
-    for (size_t i = 0; i < r->scan->topics->count; i++) {
-        if (r->scan->is_forbidden[i]) {
-            (void)fprintf(stderr, "cairn: warning: %s was not read, because that needs the permission Read\n",
-                          escaped(r->scan->topics->items[i]));
-            rv = EXIT_FAILED;
-        }
-    }
-    /* A record that was not read may have a bare form as another key. */
-    for (void *at = json_object_iter(r->bare); rv != EXIT_OK && at != NULL; at = json_object_iter_next(r->bare, at)) {
-        (void)json_object_deln(r->found, json_object_iter_key(at), json_object_iter_key_len(at));
-    }
+    } while (r->is_outdated && !r->is_late);
     report(r);
-    return rv;
 }
 
-int key_scan_run(struct key_scan *scan)
+void key_scan_run(struct key_scan *scan)
 {
     struct reader r = {.scan = scan,
                        .coded = coded_new(scan->cli, false, AVRO_BYTES_GUESS),
-                       .raw = coded_new(scan->cli, true, AVRO_BYTES_GUESS)};
-    json_t **tables[] = {&r.forms, &r.found, &r.bare, &r.fields, &r.names[0], &r.names[1], &r.names[2], &r.names[3]};
+                       .raw = coded_new(scan->cli, true, AVRO_BYTES_GUESS),
+                       .left = calloc(scan->n_topics, sizeof *r.left)};
+    json_t **tables[] = {&r.forms,    &r.found,    &r.bare,     &r.fields,  &r.topics,
+                         &r.names[0], &r.names[1], &r.names[2], &r.names[3]};
     const struct arg_list settings = {{"isolation=uncommitted", "fetch_max_wait_ms=10"}, 2};
     struct cairn_options *options = cairn_options_new();
     struct cairn_consumer *consumer = NULL;
     struct cairn_error error;
-    int rv = r.coded != NULL && r.raw != NULL ? cli_options(scan->cli->command, &settings, options) : EXIT_FAILED;
+    int rv = r.coded != NULL && r.raw != NULL && r.left != NULL ? cli_options(scan->cli->command, &settings, options)
+                                                                : EXIT_FAILED;
 
     for (size_t i = 0; i < sizeof tables / sizeof *tables; i++) {
         *tables[i] = json_object();
     }
+    forget_topics(scan);
     cli_limit(0);
     if (rv == EXIT_OK) {
-        rv = cairn_consumer_open(scan->cli->client, options, &consumer, &error) == 0 ? read_topics(&r, consumer)
+        rv = cairn_consumer_open(scan->cli->client, options, &consumer, &error) == 0 ? list_topics(&r)
                                                                                      : cli_fail(&error);
+    }
+    if (rv == EXIT_OK) {
+        read_topics(&r, consumer);
     }
     for (size_t i = 0; i < sizeof tables / sizeof *tables; i++) {
         json_decref(*tables[i]);
@@ -448,5 +571,5 @@ int key_scan_run(struct key_scan *scan)
     cairn_options_free(options);
     coded_free(r.coded);
     coded_free(r.raw);
-    return rv;
+    free(r.left);
 }

@@ -36,7 +36,8 @@ static bool has_failures(const char *topic)
 
 static bool is_due(const Result *r, const char *topic, int64_t disks_ms)
 {
-    return strcmp(r->topic, topic) == 0 && r->unreadable_ms != 0 && (r->disks_ms == 0 || r->disks_ms >= disks_ms);
+    return strcmp(r->topic, topic) == 0 && !r->only_copies && r->unreadable_ms != 0 &&
+           (r->disks_ms == 0 || r->disks_ms >= disks_ms);
 }
 
 static void add_keys(struct search *s, const Result *r, const ErasedKeys *keys)
