@@ -5,6 +5,7 @@
 
 #include "node/fsm/metadata/name_history.h"
 #include "node/fsm/metadata/schedule_routes.h"
+#include "node/fsm/metadata/topic_config.h"
 #include "node/native/native_internal.h"
 #include "node/service/admin/service_topic.h"
 #include "node/service/health/listener_usage.h"
@@ -146,6 +147,7 @@ Cairn__Native__TopicInfo *native_topic_info(struct service *s, const struct serv
     info->replication = t->replication;
     info->is_schedule = t->rules.schedule.enabled;
     info->partitioner = schedule_partitioner_of(service_metadata(s), t);
+    info->batch_max_bytes = topic_batch_max_bytes(t);
     info->replaced_index = name_history_replaced_index(service_metadata(s), t);
     info->partitions = calloc(t->n_partitions, sizeof *info->partitions);
     info->configs = calloc(t->n_configs + 1, sizeof *info->configs);

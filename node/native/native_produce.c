@@ -7,6 +7,18 @@
 /* A client that owes more has not waited as it was told, or has just come. Its records are refused. */
 #define OWED_MAX_MS 1000
 
+/* Without memory, the client finds them by halving the batch. */
+static void name_invalid_records(const struct service_produce_part *part, Cairn__Native__ProducePartitionResult *r)
+{
+    uint32_t n;
+    const struct record_fault *faults = service_produce_faults(part, &n);
+
+    r->invalid_records = n > 0 ? calloc(n, sizeof *r->invalid_records) : NULL;
+    for (uint32_t i = 0; r->invalid_records != NULL && i < n; i++) {
+        r->invalid_records[r->n_invalid_records++] = (uint32_t)faults[i].record;
+    }
+}
+
 static void produced(struct service_produce *p)
 {
     struct native_request *request = p->data;
@@ -32,6 +44,7 @@ static void produced(struct service_produce *p)
             r->log_start_offset = part->op.where.log_start;
             r->leader_epoch = part->op.where.leader_epoch;
             r->error_text = part->op.text;
+            name_invalid_records(part, r);
             if (r->error == ERR_NOT_LEADER || r->error == ERR_UNKNOWN_TOPIC) {
                 r->leader_node = part->op.where.leader_node;
                 r->leader_address = (char *)(uintptr_t)service_address(s, &request->session->ctx, r->leader_node);
@@ -43,6 +56,9 @@ static void produced(struct service_produce *p)
     response.n_partitions = p->n;
     response.partitions = pointers;
     native_answer(request, 0, &response.base, NULL);
+    for (size_t i = 0; i < response.n_partitions; i++) {
+        free(results[i].invalid_records);
+    }
 out:
     free(pointers);
     free(results);
