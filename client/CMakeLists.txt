@@ -1,7 +1,12 @@
 # The client: an engine without I/O, a driver on libuv, the library that is installed, and the cairn command.
 file(GLOB client_api CONFIGURE_DEPENDS src/*.c src/admin/*.c)
-set_source_files_properties(src/client.c src/engine/conn.c PROPERTIES
-    COMPILE_DEFINITIONS CAIRN_VERSION="${PROJECT_VERSION}")
+# The header is not generated, so that programs can be compiled against the source tree.
+file(READ include/cairn/version.h version_header)
+string(JOIN "\n#define CAIRN_VERSION_" version_macros "#define CAIRN_VERSION \"${PROJECT_VERSION}\""
+       "MAJOR ${PROJECT_VERSION_MAJOR}" "MINOR ${PROJECT_VERSION_MINOR}" "PATCH ${PROJECT_VERSION_PATCH}\n")
+if(NOT version_header MATCHES "${version_macros}")
+    message(FATAL_ERROR "client/include/cairn/version.h must have the project's version:\n${version_macros}")
+endif()
 
 # For the simulator and the tests: no libuv.
 cairn_room(cairn_client_engine

@@ -45,6 +45,8 @@ int cli_confirm_if_wanted(struct cli *cli, bool yes, const char *action, const c
 /* Adds items "name=value" to @options, except the client's rack. Returns EXIT_OK, or EXIT_USAGE after it has printed
  * the error. */
 int cli_options(const struct command *command, const struct arg_list *list, struct cairn_options *options);
+/* Sets the defaults for a command's producer, which gives up sooner than that of a service. */
+void cli_producer_options(const struct cli *cli, struct cairn_options *options);
 void cli_option_set(struct cairn_options *options, const char *name, unsigned long long value);
 
 #endif

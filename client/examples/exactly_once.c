@@ -8,20 +8,15 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#define WAIT_MS 30000
-
-static struct cairn_consumer *consumer;
 static volatile sig_atomic_t stopping;
 
 static void on_signal(int number)
 {
-    (void)number;
-    stopping = 1;
-    cairn_consumer_wakeup(consumer);
+    stopping = number;
 }
 
-static int transform(struct cairn_producer *producer, const char *to, const struct cairn_record *record,
-                     struct cairn_error *error)
+static int capitalize(void *to, struct cairn_producer *producer, const struct cairn_records *records,
+                      const struct cairn_record *record, struct cairn_error *error)
 {
     char *value = malloc(record->value_size + 1);
     struct cairn_message message = {.topic = to,
@@ -30,101 +25,55 @@ static int transform(struct cairn_producer *producer, const char *to, const stru
                                     .key_size = record->key_size,
                                     .value = value,
                                     .value_size = record->value_size};
-    int rv;
 
+    (void)records;
     if (value == NULL) {
-        abort();
+        return CAIRN_ERR_NOMEM;
     }
     for (size_t i = 0; i < record->value_size; i++) {
         value[i] = (char)toupper(((const unsigned char *)record->value)[i]);
     }
-    rv = cairn_producer_send(producer, &message, error); /* copies the value */
+    int rv = cairn_producer_send(producer, &message, error); /* copies the value */
     free(value);
-    return rv;
-}
-
-/* The group may have given the partition to another member meanwhile. */
-static bool can_try_again(int code)
-{
-    return code == CAIRN_ERR_ILLEGAL_GENERATION || code == CAIRN_ERR_UNKNOWN_MEMBER || code == CAIRN_ERR_REBALANCE ||
-           (cairn_error_retriable(code) && code != CAIRN_ERR_UNKNOWN_OUTCOME);
-}
-
-/* One transaction for the records of one poll. */
-static int process(struct cairn_producer *producer, const char *to, struct cairn_records *records,
-                   struct cairn_error *error)
-{
-    const char *from = cairn_records_topic(records);
-    int32_t partition = cairn_records_partition(records);
-    struct cairn_record record;
-    int64_t first = -1;
-    int rv = cairn_producer_begin(producer, WAIT_MS, error);
-
-    if (rv != 0) {
-        return rv;
-    }
-    while (rv == 0 && cairn_records_next(records, &record)) {
-        first = first < 0 ? record.offset : first;
-        rv = transform(producer, to, &record, error);
-    }
-    rv = rv == 0 ? cairn_producer_send_offsets(producer, consumer, WAIT_MS, error) : rv;
-    if (rv == 0) {
-        do {
-            rv = cairn_producer_commit(producer, WAIT_MS, error);
-        } while (rv == CAIRN_ERR_UNKNOWN_OUTCOME && !stopping); /* no answer yet */
-    }
-    if (!can_try_again(rv)) {
-        return rv; /* an open transaction is aborted when the producer closes */
-    }
-    fprintf(stderr, "%s; trying again\n", error->text);
-    rv = cairn_producer_abort(producer, WAIT_MS, error);
-    if (rv == 0 && first >= 0) { /* if the partition has another member now, that one reads the records */
-        (void)cairn_consumer_seek(consumer, from, partition, first, NULL);
-    }
     return rv;
 }
 
 int main(int argc, char **argv)
 {
-    struct cairn_options *reading = cairn_options_new();
-    struct cairn_options *writing = cairn_options_new();
-    struct cairn_producer *producer = NULL;
-    struct cairn_client *client = NULL;
-    struct cairn_records *records;
-    struct cairn_error error;
-    int rv;
-
     if (argc != 6) {
         fprintf(stderr, "usage: exactly_once HOST:PORT ID GROUP FROM TO\n");
         return 2;
     }
+    struct cairn_options *reading = cairn_options_new();
+    struct cairn_options *writing = cairn_options_new();
+    struct cairn_producer *producer = NULL;
+    struct cairn_consumer *consumer = NULL;
+    struct cairn_client *client = NULL;
+    struct cairn_error error;
+
+    signal(SIGINT, on_signal);
+    signal(SIGTERM, on_signal);
     cairn_options_set(writing, "transactional_id", argv[2]);
     cairn_options_set(reading, "group_id", argv[3]);
     cairn_options_set(reading, "group_instance_id", argv[2]); /* after a crash it goes on at once */
     cairn_options_set(reading, "auto_commit", "false");       /* the transactions commit */
-    rv = cairn_client_open(argv[1], NULL, &client, &error);
-    rv = rv == 0 ? cairn_producer_open(client, writing, &producer, &error) : rv;
-    rv = rv == 0 ? cairn_consumer_open(client, reading, &consumer, &error) : rv;
-    cairn_options_free(writing);
-    cairn_options_free(reading);
-    if (rv == 0) {
-        signal(SIGINT, on_signal);
-        signal(SIGTERM, on_signal);
-        rv = cairn_consumer_subscribe(consumer, (const char *const *)&argv[4], 1, &error);
-    }
-    while (rv == 0 && !stopping) {
-        rv = cairn_consumer_poll(consumer, 60000, &records, &error);
-        if (rv == 0 && records != NULL) {
-            rv = process(producer, argv[5], records, &error);
-        }
-    }
-    if (rv != 0) {
+    bool ok = cairn_client_open(argv[1], NULL, &client, &error) == 0 &&
+              cairn_producer_open(client, writing, &producer, &error) == 0 &&
+              cairn_consumer_open(client, reading, &consumer, &error) == 0 &&
+              cairn_consumer_subscribe(consumer, (const char *const *)&argv[4], 1, &error) == 0;
+    if (!ok) {
         fprintf(stderr, "%s\n", error.text);
     }
+    while (ok && !stopping) {
+        if (cairn_producer_transform(producer, consumer, 500, capitalize, argv[5], &error) != 0) {
+            fprintf(stderr, "%s\n", error.text);
+            ok = cairn_error_retriable(error.code);
+        }
+    }
     cairn_producer_close(producer, 10000);
-    signal(SIGINT, SIG_DFL); /* the handler must not use a closed consumer */
-    signal(SIGTERM, SIG_DFL);
     cairn_consumer_close(consumer);
     cairn_client_close(client);
-    return rv == 0 ? 0 : 1;
+    cairn_options_free(writing);
+    cairn_options_free(reading);
+    return ok ? 0 : 1;
 }

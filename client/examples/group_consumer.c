@@ -32,20 +32,21 @@ static int consume(struct cairn_consumer *consumer, struct cairn_error *error)
     struct cairn_records *records;
     struct cairn_record record;
 
-    while (!stopping) {
+    for (;;) {
         int rv = cairn_consumer_poll(consumer, 500, &records, error);
 
         if (rv != 0 && !cairn_error_retriable(rv)) {
             return rv;
         }
-        while (rv == 0 && !stopping && cairn_records_next(records, &record)) {
+        if (stopping) {
+            return 0; /* after the poll, which confirms the records before it */
+        }
+        while (!stopping && cairn_records_next(records, &record)) {
             printf("%s %d %lld %.*s\n", cairn_records_topic(records), cairn_records_partition(records),
                    (long long)record.offset, (int)record.value_size, (const char *)record.value);
         }
         fflush(stdout);
-        /* Printed records are committed automatically when poll is called again. */
     }
-    return 0;
 }
 
 int main(int argc, char **argv)

@@ -15,7 +15,6 @@ int main(int argc, char **argv)
     struct cairn_client *client;
     struct cairn_producer *producer;
     struct cairn_error error;
-    int rv;
 
     if (argc != 3) {
         fprintf(stderr, "usage: producer HOST:PORT TOPIC\n");
@@ -38,14 +37,8 @@ int main(int argc, char **argv)
                                         .value_size = (size_t)size};
         if (cairn_producer_send(producer, &message, &error) != 0) {
             fprintf(stderr, "%s\n", error.text);
-            break;
+            return 1;
         }
     }
-    rv = cairn_producer_flush(producer, 10000, &error);
-    if (rv != 0) {
-        fprintf(stderr, "%s\n", error.text);
-    }
-    cairn_producer_close(producer, 0);
-    cairn_client_close(client);
-    return rv == 0 ? 0 : 1;
+    return cairn_producer_close(producer, 10000) != 0 || cairn_client_close(client) != 0;
 }

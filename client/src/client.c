@@ -236,6 +236,13 @@ int client_check_waits(struct cairn_client *client, const char *what, struct cai
     return rv;
 }
 
+int client_check_cluster(const struct cairn_client *client, struct cairn_error *error)
+{
+    const struct bootstrap *b = &client->driver.engine.bootstrap;
+
+    return b->has_conflict ? error_set(error, ERR_CLUSTER_MISMATCH, "%s", b->conflict) : 0;
+}
+
 int cairn_client_close(struct cairn_client *client)
 {
     int rv = client != NULL ? client_check_waits(client, "close client", NULL) : 0;

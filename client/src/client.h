@@ -47,6 +47,9 @@ void client_event(struct driver *d, const struct engine_event *e);
 int client_check(const struct cairn_client *client, const char *what, struct cairn_error *error);
 int client_check_waits(struct cairn_client *client, const char *what, struct cairn_error *error);
 
+/* Returns ERR_CLUSTER_MISMATCH if the bootstrap addresses have turned out to name two clusters. */
+int client_check_cluster(const struct cairn_client *client, struct cairn_error *error);
+
 /* An argument of a public call that must not be NULL. */
 struct argument {
     const char *name; /* as the public header calls it */

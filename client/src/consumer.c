@@ -6,6 +6,7 @@
 #include <sys/param.h>
 
 #include "client/src/consumer.h"
+#include "client/src/transaction_input.h"
 
 _Static_assert(CAIRN_OFFSET_EARLIEST == CONSUMER_EARLIEST, "the engine's word");
 _Static_assert(CAIRN_OFFSET_LATEST == CONSUMER_LATEST, "the engine's word");
@@ -170,6 +171,7 @@ int cairn_consumer_open(struct cairn_client *client, const struct cairn_options 
         error_set(error, rv, "open consumer: %s", err_text(rv));
         goto err_after_fd;
     }
+    transaction_input_open(c);
     atomic_fetch_add(&client->users, 1);
     *out = c;
     return 0;
@@ -221,6 +223,7 @@ int cairn_consumer_close(struct cairn_consumer *c)
     }
     uv_mutex_unlock(&c->mutex);
     consumer_group_leave(c);
+    transaction_input_close(c);
     records_drop(&c->records);
     driver_run(&c->client->driver, task_close, c);
     failure_reports_close(c);
@@ -318,6 +321,7 @@ int cairn_consumer_seek(struct cairn_consumer *c, const char *topic, int32_t par
                   p == NULL ? "not assigned" : "not an offset");
     } else {
         consumer_seek(c->engine, p, offset, &wake);
+        c->records.is_rewound = false;
     }
     consumer_unlock_and_wake(c, wake);
     return rv;
@@ -501,6 +505,10 @@ static bool poll_once(struct cairn_consumer *c, struct cairn_records **records, 
 {
     struct chunk *chunk;
 
+    *rv = client_check_cluster(c->client, error);
+    if (*rv != 0) {
+        return true;
+    }
     if (membership_finishing(c->engine, driver_now_ns())) {
         return false;
     }
@@ -568,6 +576,7 @@ int cairn_consumer_poll(struct cairn_consumer *c, uint32_t timeout_ms, struct ca
         membership_polled(c->engine->group, now_ns, true, &wake);
     }
     atomic_store(&c->records.interrupted, false);
+    c->records.is_rewound = false;
     records_done(c);
     if (c->records.err != 0) {
         rv = poll_broken(c, error);

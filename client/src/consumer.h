@@ -27,6 +27,7 @@ struct cairn_records {
     /* A poll can end before its chunk does (records.c). */
     bool continues;                /* an earlier poll has returned this chunk */
     uint64_t count;                /* of records that this poll has returned */
+    uint64_t count_before;         /* and all earlier polls */
     uint64_t count_max;            /* max_poll_records */
     const struct membership *group; /* NULL: the consumer has not subscribed, so its polls have no time limit */
     uv_thread_t thread;            /* that has polled */
@@ -35,6 +36,16 @@ struct cairn_records {
     atomic_bool interrupted;       /* cairn_consumer_wakeup() was called since the poll began */
     bool end_is_known;             /* the program has read the position, which was the chunk's end; under the mutex */
     bool ended_early;              /* the position has moved back to @wanted; written under the mutex */
+    atomic_bool is_rewound;        /* by an abort, and the program has not polled or moved a position since */
+};
+
+/* See transaction_input.h. Under the consumer's mutex, except for the link. */
+struct transaction_input {
+    struct list link;
+    const struct cairn_producer *producer; /* only compared; NULL: none has sent the consumer's offsets */
+    uint64_t first_poll_ns;                /* that returned records since the last transaction ended; 0: none */
+    uint64_t ended_count;                  /* records that the program had taken at that end */
+    uint64_t rewound_count;                /* how many of them the last abort brought back */
 };
 
 struct cairn_consumer {
@@ -49,6 +60,8 @@ struct cairn_consumer {
     bool polling;      /* a thread is in poll, unsubscribe or close; under the mutex */
     struct cairn_records records;
     struct list failure_reports; /* under the mutex */
+    struct transaction_input input;
+    bool is_leaving;  /* the program closes or unsubscribes, perhaps because it could not process a record */
     bool in_callback; /* of a rebalance */
     bool loss_is_error; /* on_lost=error */
     void (*rebalanced)(void *arg, struct cairn_consumer *consumer, enum cairn_rebalance what,

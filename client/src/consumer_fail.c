@@ -8,6 +8,7 @@
 
 #include "client/src/consumer.h"
 #include "client/src/producer.h"
+#include "client/src/transaction_input.h"
 
 static const char what[] = "report a failed record";
 
@@ -166,6 +167,7 @@ static int commit_transaction(struct cairn_consumer *c, struct cairn_producer *p
     int rv = report_open(c, p, offset, error);
 
     if (rv == 0) {
+        transaction_input_retake(c, offset);
         rv = cairn_producer_send_offsets(p, c, timeout_ms, error);
     }
     if (rv == 0) {

@@ -5,6 +5,7 @@
 #include <unistd.h>
 
 #include "client/src/consumer.h"
+#include "proto/base/mutant.h"
 
 #define LEAVE_WAIT_MS 3000 /* for the last commits, and then for the coordinator's answer */
 
@@ -442,13 +443,17 @@ static int offsets_run(struct offsets_task *t, bool wait, const char *what, stru
     return t->rv;
 }
 
-static void mark_processed(struct cairn_consumer *c)
+/* A rebalance callback that always commits cannot know why the consumer closes. But a transaction's offsets must match
+ * its records. */
+static void mark_processed(struct cairn_consumer *c, bool with_transaction)
 {
     if (client_check(CLIENT_OF(c), "commit", NULL) != 0) {
         return; /* offsets_run() says so */
     }
     uv_mutex_lock(&c->mutex);
-    consumer_records_mark(c);
+    if (!c->is_leaving || with_transaction) {
+        consumer_records_mark(c);
+    }
     uv_mutex_unlock(&c->mutex);
 }
 
@@ -458,7 +463,7 @@ int cairn_consumer_commit(struct cairn_consumer *c, const struct cairn_topic_par
     struct offsets_task t = {.c = c, .offsets = offsets, .count = count, .timeout_ms = timeout_ms > 0 ? timeout_ms : 1};
 
     if (offsets == NULL) {
-        mark_processed(c);
+        mark_processed(c, false);
     }
     return offsets_run(&t, true, "commit", error);
 }
@@ -469,7 +474,7 @@ int consumer_commit_with(struct cairn_consumer *c, const struct membership_trans
     struct offsets_task t = {
         .c = c, .timeout_ms = timeout_ms > 0 ? timeout_ms : 1, .transaction = transaction, .report = report};
 
-    mark_processed(c);
+    mark_processed(c, true);
     return offsets_run(&t, true, "commit with a transaction", error);
 }
 
@@ -480,7 +485,7 @@ int cairn_consumer_commit_async(struct cairn_consumer *c, const struct cairn_top
     struct offsets_task t = {.c = c, .offsets = offsets, .count = count, .callback = callback, .arg = arg};
 
     if (offsets == NULL) {
-        mark_processed(c);
+        mark_processed(c, false);
     }
     return offsets_run(&t, false, "commit", error);
 }
@@ -520,8 +525,14 @@ static void tell_revoked(struct cairn_consumer *c)
     size_t count;
 
     partitions = partitions_list(c, &count);
+    for (size_t i = 0; partitions != NULL && i < count; i++) { /* the callback may commit them */
+        struct cairn_topic_partition *each = &partitions[i];
+        each->offset = consumer_find(c->engine, each->topic, (uint32_t)each->partition)->done_offset;
+    }
     if (c->rebalanced != NULL && partitions != NULL && count > 0) {
+        c->is_leaving = true;
         tell(c, lost ? CAIRN_REBALANCE_LOST : CAIRN_REBALANCE_REVOKED, partitions, count);
+        c->is_leaving = false;
     }
     free(partitions);
     if (lost && g->failure == 0 && count > 0) {
@@ -541,7 +552,10 @@ void consumer_group_leave(struct cairn_consumer *c)
         return;
     }
     uv_mutex_lock(&c->mutex);
-    consumer_records_mark(c);
+    /* Without done_by=record, nothing says that the program has finished the records of its last poll. */
+    if (c->config.done_by_record || MUTANT(CLOSE_COMMITS_UNFINISHED)) {
+        consumer_records_mark(c);
+    }
     if (g->state != MEMBERSHIP_IDLE) {
         tell_revoked(c);
     }

@@ -10,6 +10,7 @@
 #include "client/src/consumer_fail.h"
 #include "client/src/producer.h"
 #include "client/src/producer_replay.h"
+#include "client/src/transaction_input.h"
 #include "proto/record/partitioner.h"
 #include "proto/record/record_iter.h"
 
@@ -19,6 +20,20 @@
 /* In the order of enum once_partitioner: first as the topic config names them, then as librdkafka does. */
 #define PARTITIONERS "murmur2|crc32|fnv1a|murmur2_random|consistent_random|fnv1a_random"
 _Static_assert(ONCE_PARTITIONERS == 3, "PARTITIONERS names each one twice");
+
+/* The owner of this thread's records (outcomes.h), for all producers. Unlike a thread's id, it is never used again.
+ * It stays OWNER_ANY in a thread that has not sent, and in a background thread, which cannot flush. The model saves
+ * each send a function call. */
+static _Thread_local uint64_t thread_owner __attribute__((tls_model("initial-exec")));
+static _Atomic uint64_t thread_owner_last;
+
+/* A confirmed send. */
+struct waiter {
+    struct confirmation confirmation;
+    uv_cond_t confirmed; /* its own, so that a batch wakes only the threads whose records it has */
+    bool is_confirmed;
+    uint32_t timeout_ms;
+};
 
 static void host_lock(struct producer_host *host)
 {
@@ -57,12 +72,6 @@ static void host_delivered(struct producer_host *host, struct batch *b)
                                       .tags = b->tags};
 
     uv_mutex_lock(&p->mutex);
-    if (b->status != 0 && p->failure == 0) {
-        p->failure = b->status;
-        /* The text ends with its advice, so a long name gives way to it. */
-        (void)snprintf(p->failure_text, sizeof p->failure_text, "topic %.*s partition %d: %.190s",
-                       strlen(delivery.text) > 120 ? 35 : 100, delivery.topic, delivery.partition, delivery.text);
-    }
     producer_deliver(p, &delivery);
     uv_mutex_unlock(&p->mutex);
 }
@@ -72,6 +81,7 @@ static int producer_options(struct cairn_producer *p, const struct cairn_options
     struct accum_config *a = &p->config.accum;
     int codec = 0;
     int callbacks = 0;
+    int chooses = 0;
     int partitioner = -1; /* not set */
     uint32_t in_flight = a->in_flight_max;
     const char *id = "";
@@ -85,6 +95,7 @@ static int producer_options(struct cairn_producer *p, const struct cairn_options
          .max = 1ull << 40},
         {.name = "compression", .kind = OPTION_CHOICE, .target = &codec, .choices = "none|gzip|snappy|lz4|zstd"},
         {.name = "partitioner", .kind = OPTION_CHOICE, .target = &partitioner, .choices = PARTITIONERS},
+        {.name = "choose_partitions", .kind = OPTION_CHOICE, .target = &chooses, .choices = "false|true"},
         {.name = "callbacks", .kind = OPTION_CHOICE, .target = &callbacks, .choices = "background|dispatch"},
         {.name = "max_block_ms", .kind = OPTION_U32, .target = &p->max_block_ms, .max = INT_MAX},
         {.name = "delivery_timeout_ms",
@@ -113,6 +124,7 @@ static int producer_options(struct cairn_producer *p, const struct cairn_options
     (void)snprintf(p->config.transactional_id, sizeof p->config.transactional_id, "%s", id);
     p->config.codec = (uint8_t)codec; /* the choices are in the order of their numbers */
     a->in_flight_max = in_flight;
+    a->chooses_partitions = chooses == 1;
     p->queues_deliveries = callbacks == 1;
     if (partitioner >= 0) {
         a->has_partitioner = true;
@@ -137,7 +149,7 @@ static void task_close(struct engine *engine, void *arg)
     p->queues_deliveries = false;
     producer_run_deliveries(p);
     uv_mutex_unlock(&p->mutex);
-    producer_close(p->engine);
+    p->rv = producer_close(p->engine);
 }
 
 int cairn_producer_open(struct cairn_client *client, const struct cairn_options *options, struct cairn_producer **out,
@@ -206,6 +218,7 @@ void cairn_producer_on_delivery(struct cairn_producer *p,
     uv_mutex_lock(&p->mutex);
     p->callback = callback;
     p->callback_arg = arg;
+    p->engine->outcomes.has_callback = callback != NULL;
     uv_mutex_unlock(&p->mutex);
 }
 
@@ -264,6 +277,7 @@ struct refusal {
     uint32_t partitions; /* 0: not known */
     int topic_error;     /* when the question about the topic was sent */
     bool closed;         /* the producer is being closed */
+    bool is_misplaced;   /* accum_is_misplaced() */
 };
 
 static int send_invalid(const struct cairn_message *m, const struct refusal *r, struct cairn_error *error)
@@ -274,6 +288,12 @@ static int send_invalid(const struct cairn_message *m, const struct refusal *r, 
     if (m->topic[0] == '\0' || strlen(m->topic) > CLIENT_TOPIC_NAME_MAX) {
         return error_set(error, ERR_INVALID, "send to \"%.100s\": a topic's name has 1 to %d bytes", m->topic,
                          CLIENT_TOPIC_NAME_MAX);
+    }
+    if (r->is_misplaced) {
+        return error_set(error, ERR_INVALID,
+                         "send to %.60s: the partition is 0, but the key belongs to another one: set .partition = "
+                         "CAIRN_PARTITION_ANY, or the option choose_partitions=true if you mean partition 0",
+                         m->topic);
     }
     if (r->partitions > 0 && m->partition >= 0 && (uint32_t)m->partition >= r->partitions) {
         return error_set(error, ERR_INVALID, "send to %.100s: there is no partition %d, the last one is %u", m->topic,
@@ -286,6 +306,9 @@ static int send_invalid(const struct cairn_message *m, const struct refusal *r, 
 static int send_error(const struct cairn_producer *p, const struct cairn_message *m, const struct refusal *r, int rv,
                       struct cairn_error *error)
 {
+    if (client_check_cluster(p->client, error) != 0) {
+        return ERR_CLUSTER_MISMATCH;
+    }
     switch (rv) {
     case ERR_BUFFER_FULL:
         return error_set(error, rv,
@@ -327,13 +350,13 @@ static bool topic_denied(const struct cairn_producer *p, uint64_t begin_ns)
 }
 
 /* The slow path: the record was refused, but the reason may pass. Locked. */
-static int send_wait(struct cairn_producer *p, const struct accum_record *r, int rv, bool *wake)
+static int send_wait(struct cairn_producer *p, const struct accum_record *r, uint32_t block_ms, int rv, bool *wake)
 {
     uint64_t begin_ns = driver_now_ns();
-    uint64_t deadline_ns = begin_ns + p->max_block_ms * NS_PER_MS;
+    uint64_t deadline_ns = begin_ns + block_ms * NS_PER_MS;
     uint64_t patience_ns = begin_ns + TOPIC_PATIENCE_MS * NS_PER_MS;
 
-    if (p->max_block_ms == 0 || driver_on_loop(&p->client->driver)) {
+    if (block_ms == 0 || driver_on_loop(&p->client->driver)) {
         return rv;
     }
     patience_ns = patience_ns < deadline_ns ? patience_ns : deadline_ns;
@@ -407,33 +430,105 @@ static int64_t wall_ms(void)
     return (int64_t)ts.tv_sec * 1000 + ts.tv_nsec / 1000000;
 }
 
+/* The slow path of a send, after the error @rv. Locked. */
+static int send_again(struct cairn_producer *p, const struct cairn_message *m, const struct accum_record *r,
+                      uint32_t block_ms, int rv, bool *wake, struct cairn_error *error)
+{
+    const struct accum *a = &p->engine->accum;
+
+    rv = send_wait(p, r, block_ms, rv, wake);
+    if (rv == 0) {
+        return 0;
+    }
+    struct refusal refusal = {.closed = a->closed};
+    if (a->topic_last != NULL) {
+        refusal.partitions = a->topic_last->partition_count;
+        refusal.topic_error = a->topic_last->error;
+        refusal.is_misplaced = accum_is_misplaced(a, a->topic_last, r);
+    }
+    return send_error(p, m, &refusal, rv, error);
+}
+
 int producer_send_record(struct cairn_producer *p, const struct cairn_message *m, const struct accum_record *r,
                          struct cairn_error *error)
 {
-    struct refusal refusal = {0};
     bool wake = false;
     int rv;
 
     uv_mutex_lock(&p->mutex);
     rv = producer_append(p, r, &wake);
     if (__builtin_expect(rv != 0, 0)) {
-        rv = send_wait(p, r, rv, &wake);
-        refusal.closed = p->engine->accum.closed;
-        if (p->engine->accum.topic_last != NULL) {
-            refusal.partitions = p->engine->accum.topic_last->partition_count;
-            refusal.topic_error = p->engine->accum.topic_last->error;
-        }
+        rv = send_again(p, m, r, p->max_block_ms, rv, &wake, error);
     }
     uv_mutex_unlock(&p->mutex);
     if (wake) {
         driver_wake(&p->client->driver);
     }
-    return __builtin_expect(rv == 0, 1) ? 0 : send_error(p, m, &refusal, rv, error);
+    return rv;
+}
+
+static void waiter_wake(struct confirmation *confirmation)
+{
+    struct waiter *w = container_of(confirmation, struct waiter, confirmation);
+
+    w->is_confirmed = true;
+    uv_cond_signal(&w->confirmed);
+}
+
+/* Locked. */
+static int await_confirmation(struct cairn_producer *p, const struct cairn_message *m, struct waiter *w,
+                              uint64_t deadline_ns, struct cairn_error *error)
+{
+    const struct failure *failure = &w->confirmation.failure;
+
+    p->waiters++;
+    for (uint64_t now_ns = driver_now_ns(); !w->is_confirmed && now_ns < deadline_ns; now_ns = driver_now_ns()) {
+        (void)uv_cond_timedwait(&w->confirmed, &p->mutex, deadline_ns - now_ns);
+    }
+    p->waiters--;
+    if (!w->is_confirmed) {
+        return error_set(error, ERR_UNKNOWN_OUTCOME,
+                         "send to %.100s: the record was not confirmed within %u ms, and may still be written",
+                         m->topic, w->timeout_ms);
+    }
+    return failure->code != 0 ? error_set(error, failure->code, "%s", failure->text) : 0;
+}
+
+static int send_confirmed(struct cairn_producer *p, const struct cairn_message *m, struct accum_record *r,
+                          struct waiter *w, struct cairn_error *error)
+{
+    uint64_t deadline_ns = driver_now_ns() + w->timeout_ms * NS_PER_MS;
+    bool wake = false;
+
+    uv_mutex_lock(&p->mutex);
+    if (outcomes_await(&p->engine->outcomes, &w->confirmation) != 0) {
+        uv_mutex_unlock(&p->mutex);
+        return error_set(error, ERR_NOMEM, "send to %.100s: out of memory", m->topic);
+    }
+    r->owner = w->confirmation.owner;
+    int rv = producer_append(p, r, &wake);
+    if (rv != 0) {
+        rv = send_again(p, m, r, w->timeout_ms, rv, &wake, error);
+    }
+    if (wake) {
+        driver_wake(&p->client->driver);
+    }
+    if (rv == 0) {
+        rv = await_confirmation(p, m, w, deadline_ns, error);
+    }
+    if (!w->is_confirmed) {
+        outcomes_abandon(&p->engine->outcomes, &w->confirmation);
+    }
+    uv_mutex_unlock(&p->mutex);
+    return rv;
 }
 
 static int send_record(struct cairn_producer *p, const struct cairn_message *m, const struct record_header *headers,
-                       size_t header_count, bool scheduled, struct cairn_error *error)
+                       size_t header_count, bool scheduled, struct waiter *waiter, struct cairn_error *error)
 {
+    if (__builtin_expect(thread_owner == OWNER_ANY, 0) && !driver_on_loop(&p->client->driver)) {
+        thread_owner = ++thread_owner_last;
+    }
     bool is_now = m->timestamp_ms == CAIRN_TIMESTAMP_NOW && !p->keeps_zero_timestamps;
     struct accum_record r = {.topic = m->topic,
                              .partition = m->partition,
@@ -445,9 +540,10 @@ static int send_record(struct cairn_producer *p, const struct cairn_message *m, 
                              .header_count = (int32_t)header_count,
                              .timestamp_ms = is_now ? wall_ms() : m->timestamp_ms,
                              .tag = m->tag,
+                             .owner = thread_owner,
                              .scheduled = scheduled};
 
-    return p->send_record(p, m, &r, error);
+    return waiter == NULL ? p->send_record(p, m, &r, error) : send_confirmed(p, m, &r, waiter, error);
 }
 
 /* Replaces the header deliver_at, which a record may have from an earlier schedule. Returns the new count. */
@@ -467,8 +563,9 @@ static size_t headers_set_due(struct record_header *headers, size_t count, const
     return kept + 1;
 }
 
-/* @due: the value of the header deliver_at; NULL: the record is not scheduled. */
-static int send_message(struct cairn_producer *p, const struct cairn_message *m, const char *due,
+/* @due: the value of the header deliver_at; NULL: the record is not scheduled. @waiter: NULL unless the send is
+ * confirmed. */
+static int send_message(struct cairn_producer *p, const struct cairn_message *m, const char *due, struct waiter *waiter,
                         struct cairn_error *error)
 {
     struct record_header on_stack[HEADERS_ON_STACK];
@@ -495,7 +592,7 @@ static int send_message(struct cairn_producer *p, const struct cairn_message *m,
                          p->field_max_bytes);
     }
     if (__builtin_expect(count == 0 && m->headers_from == NULL && due == NULL, 1)) {
-        return send_record(p, m, NULL, 0, false, error);
+        return send_record(p, m, NULL, 0, false, waiter, error);
     }
     if (count > 0 && m->headers == NULL) {
         return error_set(error, ERR_INVALID, "send to %.100s: header_count is %zu and headers is NULL", m->topic,
@@ -515,7 +612,7 @@ static int send_message(struct cairn_producer *p, const struct cairn_message *m,
     rv = headers_convert(m, p->field_max_bytes, headers, error);
     if (rv == 0) {
         count = due != NULL ? headers_set_due(headers, count, due) : count;
-        rv = send_record(p, m, headers, count, due != NULL, error);
+        rv = send_record(p, m, headers, count, due != NULL, waiter, error);
     }
     if (headers != on_stack) {
         free(headers);
@@ -523,54 +620,102 @@ static int send_message(struct cairn_producer *p, const struct cairn_message *m,
     return rv;
 }
 
+/* A send has ended with @rv. A transaction must not be committed without the record, unless the error only asks the
+ * program to send it again. */
+static int send_ended(struct cairn_producer *p, int rv)
+{
+    if (__builtin_expect(rv == 0, 1) || rv == ERR_BUFFER_FULL || rv == ERR_LEADER_NOT_READY ||
+        rv == ERR_UNKNOWN_OUTCOME || client_check(CLIENT_OF(p), "send", NULL) != 0) {
+        return rv;
+    }
+    char text[ERRMSG_SIZE];
+
+    (void)snprintf(text, sizeof text, "a send has failed, so it must be aborted: %s", err_text(rv));
+    uv_mutex_lock(&p->mutex);
+    if (p->engine->transaction.state == TRANSACTION_OPEN) {
+        transaction_fail(p->engine, ERR_TRANSACTION_STATE, text);
+    }
+    uv_mutex_unlock(&p->mutex);
+    return rv;
+}
+
 int cairn_producer_send(struct cairn_producer *p, const struct cairn_message *m, struct cairn_error *error)
 {
-    return send_message(p, m, NULL, error);
+    return send_ended(p, send_message(p, m, NULL, NULL, error));
+}
+
+int cairn_producer_send_confirmed(struct cairn_producer *p, const struct cairn_message *m, uint32_t timeout_ms,
+                                  int32_t *partition, int64_t *offset, struct cairn_error *error)
+{
+    struct waiter w = {.confirmation.done = waiter_wake, .timeout_ms = timeout_ms};
+    int rv = client_check_waits(CLIENT_OF(p), "confirmed send", error);
+
+    if (rv != 0) {
+        return rv;
+    }
+    if (uv_cond_init(&w.confirmed) != 0) {
+        return send_ended(p, error_set(error, ERR_NOMEM, "confirmed send: out of memory"));
+    }
+    rv = send_ended(p, send_message(p, m, NULL, &w, error));
+    uv_cond_destroy(&w.confirmed);
+    if (rv == 0 && partition != NULL) {
+        *partition = (int32_t)w.confirmation.partition;
+    }
+    if (rv == 0 && offset != NULL) {
+        *offset = w.confirmation.offset;
+    }
+    return rv;
 }
 
 int cairn_producer_schedule(struct cairn_producer *p, const struct cairn_message *m, int64_t deliver_at_ms,
                             struct cairn_error *error)
 {
     char due[24];
+    int rv;
 
     if (deliver_at_ms < DELIVER_AT_MIN_MS) {
-        return error_set(error, ERR_INVALID, "schedule: %lld is not a time since September 2001 in epoch milliseconds",
-                         (long long)deliver_at_ms);
+        rv = error_set(error, ERR_INVALID, "schedule: %lld is not a time since September 2001 in epoch milliseconds",
+                       (long long)deliver_at_ms);
+    } else if (m != NULL && (m->key == NULL || m->key_size == 0)) {
+        rv = error_set(error, ERR_INVALID, "schedule: the record needs a key that is not empty");
+    } else {
+        snprintf(due, sizeof due, "%lld", (long long)deliver_at_ms);
+        rv = send_message(p, m, due, NULL, error);
     }
-    if (m != NULL && (m->key == NULL || m->key_size == 0)) {
-        return error_set(error, ERR_INVALID, "schedule: the record needs a key that is not empty");
+    return send_ended(p, rv);
+}
+
+/* Waits for the records of all threads, because a close may follow. Returns whether the caller's have ended. Locked. */
+static bool flush_wait(struct cairn_producer *p, uint32_t timeout_ms)
+{
+    uint64_t deadline_ns = driver_now_ns() + timeout_ms * NS_PER_MS;
+    struct accum *a = &p->engine->accum;
+    bool wake = false;
+
+    a->flushing++;
+    uint64_t number = accum_flush(a, &wake);
+    if (wake) {
+        driver_wake(&p->client->driver);
     }
-    snprintf(due, sizeof due, "%lld", (long long)deliver_at_ms);
-    return send_message(p, m, due, error);
+    while (!accum_flushed(a, number) && producer_wait(p, deadline_ns)) {
+    }
+    a->flushing--;
+    return accum_flushed_for(a, number, thread_owner);
 }
 
 int cairn_producer_flush(struct cairn_producer *p, uint32_t timeout_ms, struct cairn_error *error)
 {
-    uint64_t deadline_ns = driver_now_ns() + timeout_ms * NS_PER_MS;
-    bool flushed;
-    bool wake = false;
-    uint64_t number;
     int rv = client_check_waits(CLIENT_OF(p), "flush", error);
 
     if (rv != 0) {
         return rv;
     }
     uv_mutex_lock(&p->mutex);
-    p->engine->accum.flushing++;
-    number = accum_flush(&p->engine->accum, &wake);
-    flushed = accum_flushed(&p->engine->accum, number);
-    if (!flushed && wake) {
-        driver_wake(&p->client->driver);
-    }
-    while (!flushed && producer_wait(p, deadline_ns)) {
-        flushed = accum_flushed(&p->engine->accum, number);
-    }
-    p->engine->accum.flushing--;
-    if (!flushed) {
+    if (flush_wait(p, timeout_ms)) {
+        struct failure failure = outcomes_take(&p->engine->outcomes, thread_owner);
+        rv = failure.code != 0 ? error_set(error, failure.code, "%s", failure.text) : 0;
+    } else {
         rv = error_set(error, ERR_TIMEOUT, "flush: some records were still under way after %u ms", timeout_ms);
-    } else if (p->failure != 0) {
-        rv = error_set(error, p->failure, "%s", p->failure_text);
-        p->failure = 0;
     }
     producer_run_deliveries(p);
     uv_mutex_unlock(&p->mutex);
@@ -601,30 +746,52 @@ void cairn_producer_stats(struct cairn_producer *p, struct cairn_producer_stats 
     uv_mutex_unlock(&p->mutex);
 }
 
+/* What closing does to the records of the program's last transaction, or 0. Locked. */
+static int unfinished_transaction(const struct cairn_producer *p)
+{
+    if (!p->is_begun || p->engine->accum.records_sent == p->sent_before) {
+        return 0;
+    }
+    bool may_be_committed = p->committing || p->engine->transaction.error == ERR_UNKNOWN_OUTCOME;
+
+    return may_be_committed ? ERR_UNKNOWN_OUTCOME : ERR_TRANSACTION_STATE;
+}
+
 int cairn_producer_close(struct cairn_producer *p, uint32_t timeout_ms)
 {
     int rv = p != NULL ? client_check_waits(p->client, "close producer", NULL) : 0;
-    bool is_open;
 
     if (p == NULL || rv != 0) {
         return rv;
     }
+    const struct transaction *t = &p->engine->transaction;
+    bool has_transactions = producer_has_transactions(p->engine); /* then commit and abort have told of the records */
+
     uv_mutex_lock(&p->mutex);
+    rv = has_transactions ? unfinished_transaction(p) : producer_queued_failure(p);
+    p->engine->outcomes.has_callback = false; /* it can no longer send a record again */
     producer_run_deliveries(p);
-    rv = p->waiters > 0 || p->ending || p->dispatching ? ERR_BUSY : 0;
-    is_open = p->engine->transaction.state == TRANSACTION_OPEN || p->engine->transaction.state == TRANSACTION_FLUSHING ||
-              p->engine->transaction.chained;
-    uv_mutex_unlock(&p->mutex);
-    if (rv != 0) {
-        return rv; /* a thread waits in send or flush, and would use freed memory when it wakes */
+    if (p->waiters > 0 || p->ending || p->dispatching) {
+        p->engine->outcomes.has_callback = p->callback != NULL;
+        uv_mutex_unlock(&p->mutex);
+        return ERR_BUSY; /* a thread waits in send or flush, and would use freed memory when it wakes */
     }
+    bool is_open = t->state == TRANSACTION_OPEN || t->state == TRANSACTION_FLUSHING || t->chained;
+    if (timeout_ms > 0 && !is_open) {
+        (void)flush_wait(p, timeout_ms);
+        producer_run_deliveries(p);
+    }
+    uv_mutex_unlock(&p->mutex);
     if (timeout_ms > 0 && is_open) {
         (void)cairn_producer_abort(p, timeout_ms, NULL); /* readers need not wait for the transaction's time limit */
-    } else if (timeout_ms > 0) {
-        (void)cairn_producer_flush(p, timeout_ms, NULL);
     }
     driver_run(&p->client->driver, task_close, p);
+    if (rv == 0 && !has_transactions) {
+        rv = p->rv;
+    }
     failure_report_end(p, false);
+    transaction_input_end(p, false);
+    transaction_input_release(p);
     if (p->ready_fd >= 0) {
         close(p->ready_fd);
     }
@@ -632,5 +799,5 @@ int cairn_producer_close(struct cairn_producer *p, uint32_t timeout_ms)
     uv_cond_destroy(&p->changed);
     uv_mutex_destroy(&p->mutex);
     free(p);
-    return 0;
+    return rv == ERR_INVALID || rv == ERR_BUSY ? ERR_REFUSED : rv; /* these two would say that it is still open */
 }

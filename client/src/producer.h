@@ -19,8 +19,6 @@ struct cairn_producer {
     uv_mutex_t mutex; /* protects engine->accum, engine->counts and the fields below */
     uv_cond_t changed;
     unsigned waiters;
-    int failure; /* the first code other than CAIRN_OK since the last flush */
-    char failure_text[CAIRN_ERROR_TEXT_SIZE];
     void (*callback)(void *arg, const struct cairn_delivery *delivery);
     void *callback_arg;
     bool queues_deliveries; /* callbacks=dispatch */
@@ -29,7 +27,10 @@ struct cairn_producer {
     bool dispatching;       /* a thread runs the callback for queued deliveries */
     bool ready;             /* something has changed since the last dispatch */
     int ready_fd;           /* readable while @ready; -1: the program has not asked for it */
-    int rv;          /* result of producer_new, which runs on the loop thread */
+    int rv;          /* result of producer_new or producer_close, which run on the loop thread */
+    bool is_begun;   /* the program has begun a transaction, and has not committed or aborted it */
+    uint64_t sent_before; /* records before that transaction */
+    uint64_t aborted_ns;  /* when the program last aborted one; 0: never */
     bool ending;     /* a thread begins or ends a transaction, or sends offsets with it */
     bool committing; /* the program has not heard yet how its last commit ended */
     struct failure_report *failure_report; /* in the current transaction; NULL: none */
@@ -48,6 +49,8 @@ bool producer_wait(struct cairn_producer *p, uint64_t deadline_ns);
 void producer_deliver(struct cairn_producer *p, const struct cairn_delivery *delivery);
 /* Calls it for the queued deliveries, unless another call is doing so. */
 void producer_run_deliveries(struct cairn_producer *p);
+/* The code of the first queued delivery that is a failure, or 0. */
+int producer_queued_failure(const struct cairn_producer *p);
 void producer_ready_set(struct cairn_producer *p);
 
 #endif

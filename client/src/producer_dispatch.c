@@ -64,6 +64,17 @@ void producer_run_deliveries(struct cairn_producer *p)
     p->dispatching = false;
 }
 
+int producer_queued_failure(const struct cairn_producer *p)
+{
+    list_for_each (pos, &p->deliveries) {
+        const struct queued_delivery *copy = list_entry(pos, struct queued_delivery, link);
+        if (copy->delivery.code != 0) {
+            return copy->delivery.code;
+        }
+    }
+    return 0;
+}
+
 void producer_ready_set(struct cairn_producer *p)
 {
     if (!p->ready && p->ready_fd >= 0) {

@@ -83,10 +83,15 @@ void records_begin(struct cairn_consumer *c, uint64_t now_ns)
     r->decompressed_bytes = 0;
     r->ended_early = false;
     r->end_is_known = false;
+    r->count_before += r->count;
     r->count = 0;
     r->group = g != NULL && g->state != MEMBERSHIP_IDLE ? g : NULL;
     r->thread = uv_thread_self();
     r->polled_ns = now_ns;
+    r->is_rewound = false; /* the rebalance callback may have aborted a transaction */
+    if (c->input.first_poll_ns == 0) {
+        c->input.first_poll_ns = now_ns;
+    }
 }
 
 void records_note_position(struct cairn_consumer *c, const struct consumer_partition *p)
@@ -241,7 +246,7 @@ bool cairn_records_next(struct cairn_records *r, struct cairn_record *out)
 {
     struct record record;
 
-    if (r == NULL || out == NULL || r->ended_early) {
+    if (r == NULL || out == NULL || r->ended_early || atomic_load_explicit(&r->is_rewound, memory_order_relaxed)) {
         return false;
     }
     if (__builtin_expect(records_are_due(r), 0) && r->in_batch && r->iter.left > 0 && records_end_early(r)) {

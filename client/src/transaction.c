@@ -5,6 +5,7 @@
 #include "client/src/admin_call.h"
 #include "client/src/consumer.h"
 #include "client/src/producer.h"
+#include "client/src/transaction_input.h"
 #include "proto/native/native.pb-c.h"
 
 /* Every call begins with this one. On success the producer is locked, and leave() must follow. */
@@ -64,13 +65,16 @@ int cairn_producer_begin(struct cairn_producer *p, uint32_t timeout_ms, struct c
     do {
         rv = transaction_begin(p->engine);
     } while (rv == ERR_TRANSACTION_BUSY && producer_wait(p, deadline_ns));
-    if (rv == ERR_TRANSACTION_BUSY) {
+    if (rv == 0) {
+        p->is_begun = true;
+        p->sent_before = p->engine->accum.records_sent;
+    } else if (rv == ERR_TRANSACTION_BUSY) {
         error_set(error, ERR_TIMEOUT, "begin a transaction: the coordinator was not ready within %u ms: %.140s",
                   timeout_ms, reason(&p->engine->transaction, rv));
         rv = ERR_TIMEOUT;
     } else if (rv == ERR_TRANSACTION_STATE) {
         error_set(error, rv, "begin a transaction: the last one is still open: commit or abort it");
-    } else if (rv != 0) {
+    } else {
         error_set(error, rv, "begin a transaction: %.200s", reason(&p->engine->transaction, rv));
     }
     return leave(p, rv);
@@ -112,7 +116,9 @@ int cairn_producer_commit(struct cairn_producer *p, uint32_t timeout_ms, struct 
         p->committing = false;
         rv = t->outcome;
         failure_report_end(p, rv == 0);
-        if (rv != 0) {
+        if (rv == 0) {
+            transaction_input_end(p, true);
+        } else {
             error_set(error, rv, "commit the transaction: %.200s", reason(t, rv));
         }
     }
@@ -142,9 +148,10 @@ int cairn_producer_abort(struct cairn_producer *p, uint32_t timeout_ms, struct c
     }
     p->committing = false;
     failure_report_end(p, false);
+    transaction_input_end(p, false);
     while (t->state == TRANSACTION_RENEWING && producer_wait(p, deadline_ns)) {
     }
-    p->failure = 0; /* the program knows what became of these records */
+    outcomes_clear(&p->engine->outcomes); /* the program knows what became of these records */
     if (t->state == TRANSACTION_RENEWING) {
         rv = error_set(error, ERR_TIMEOUT, "abort the transaction: no answer in %u ms; it will be aborted: %.140s",
                        timeout_ms, reason(t, ERR_TIMEOUT));
@@ -181,8 +188,8 @@ int cairn_producer_send_offsets(struct cairn_producer *p, struct cairn_consumer 
     struct membership_transaction with;
     int rv = client_check_waits(CLIENT_OF(c), what, error);
 
-    if (rv == 0 && (c->engine->group == NULL || c->config.group.auto_commit)) {
-        rv = error_set(error, ERR_INVALID, "%s: the consumer needs the options group_id and auto_commit=false", what);
+    if (rv == 0) {
+        rv = transaction_input_check(c, what, error);
     }
     rv = rv == 0 ? enter(p, what, error) : rv;
     if (rv != 0) {
@@ -191,6 +198,13 @@ int cairn_producer_send_offsets(struct cairn_producer *p, struct cairn_consumer 
     if (p->engine->transaction.state != TRANSACTION_OPEN || p->engine->transaction.offsets_sent) {
         return leave(p, error_set(error, ERR_TRANSACTION_STATE, "%s: %s", what,
                                   p->engine->transaction.offsets_sent ? "they were sent already" : "none is open"));
+    }
+    if (!transaction_input_bind(c, p)) {
+        transaction_fail(p->engine, ERR_TRANSACTION_STATE, "its input comes again, because of an earlier abort");
+        return leave(p, error_set(error, ERR_TRANSACTION_STATE,
+                                  "%s: an abort has rewound the consumer: abort this transaction too, and poll for "
+                                  "the records again",
+                                  what));
     }
     /* Once only: if an attempt arrives late, it brings the same offsets. */
     p->engine->transaction.offsets_sent = true;

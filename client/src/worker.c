@@ -399,6 +399,10 @@ static void open_producer(struct engine *engine, void *opening)
     }
     struct producer *producer = o->worker->producer->engine;
     producer->next_epoch_wanted = false;
+    if (options_get(o->options, "delivery_timeout_ms") == NULL) {
+        producer->config.accum.delivery_timeout_ms = WORKER_DELIVERY_TIMEOUT_MS;
+        producer->accum.config.delivery_timeout_ms = WORKER_DELIVERY_TIMEOUT_MS;
+    }
     o->worker->producer->send_record = send_result;
     o->worker->queue->engine.results.producer = producer;
 }

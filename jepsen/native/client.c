@@ -114,6 +114,7 @@ static int open_producer(const char *id, const char *timeout_ms, struct cairn_er
 
     cairn_options_set(options, "delivery_timeout_ms", timeout_ms);
     cairn_options_set(options, "max_block_ms", timeout_ms);
+    cairn_options_set(options, "choose_partitions", "true");
     cairn_options_set(options, "linger_ms", "0"); /* so that several batches are under way */
     if (id != NULL) {
         cairn_options_set(options, "transactional_id", id);

@@ -78,6 +78,7 @@ def constants(headers):
     text = subprocess.check_output([*compiler, "-E", "-dD"], input=include, text=True)
     names = set(re.findall(r"#define (CAIRN_\w+) +[-(\d]", text))
     names |= set(re.findall(r"\bCAIRN_\w+", re.sub(r"(?m)^#.*", "", text)))
+    names = {name for name in names if not name.startswith("CAIRN_VERSION")}  # each release changes these
     lines = "".join(f'printf("constant {name} = %lld\\n", (long long)({name}));' for name in sorted(names))
     with tempfile.TemporaryDirectory() as folder:
         source = f"{include}#include <stdio.h>\nint main(void) {{ {lines} }}"

@@ -51,7 +51,7 @@ class Breaks(unittest.TestCase):
             structs |= set(re.findall(r"(?m)^struct (\w+) \{$", path.read_text()))
             path.write_text(re.sub(r"(?ms)^(struct \w+ \{$.*?)^\};", r"\1 long more; };", path.read_text()))
         library = self.folder / "libcairn.so.0"
-        paths = ["-iquote", ROOT, "-iquote", self.build.folder, f"-I{headers}", "-D_GNU_SOURCE", '-DCAIRN_VERSION=""']
+        paths = ["-iquote", ROOT, "-iquote", self.build.folder, f"-I{headers}", "-D_GNU_SOURCE"]
         sources = (ROOT / "client/src").rglob("*.c")
         subprocess.run(
             ["cc", "-g", "-shared", "-fPIC", "-fvisibility=hidden", *paths, *sources, "-o", library], check=True

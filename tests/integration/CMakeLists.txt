@@ -11,7 +11,7 @@ cairn_test(test_checker_verify SOURCES checker/test_verify.c LIBS checker_rules)
 set(examples ${CMAKE_CURRENT_BINARY_DIR}/examples)
 set(first_example ${CMAKE_SOURCE_DIR}/tests/unit/client/first_example.awk)
 file(MAKE_DIRECTORY ${examples})
-foreach(name access admin cairn client consumer error group group_admin operate options producer queue worker)
+foreach(name access admin cairn client consumer error group group_admin operate options producer queue version worker)
     set(header ${CMAKE_SOURCE_DIR}/client/include/cairn/${name}.h)
     add_custom_command(OUTPUT ${examples}/${name}.c
         COMMAND awk -f ${first_example} ${header} > ${examples}/${name}.c

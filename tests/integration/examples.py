@@ -79,6 +79,7 @@ def run(env, cluster, name, *args, status=0, says=""):
 
 def headers(env, cluster):
     run(env, cluster, "header_cairn", says="libcairn ")
+    run(env, cluster, "header_version", says="built with ")
     run(env, cluster, "header_client")
     run(env, cluster, "header_error", status=1, says="INVALID: ")
     run(env, cluster, "header_options")

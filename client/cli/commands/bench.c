@@ -75,7 +75,7 @@ int bench_producer(struct cli *cli, const struct command *command, const struct 
     struct cairn_error error;
     int rv;
 
-    cli_option_set(options, "max_block_ms", cli->timeout_ms);
+    cli_producer_options(cli, options);
     rv = cli_options(command, &a->options, options);
 
     if (rv == EXIT_OK && a->compression != NULL) {

@@ -711,6 +711,9 @@ static int run_consume(struct cli *cli, const struct command *command, int argc,
     }
     key_forms_close(&c.keys);
     (void)cairn_client_on_event(cli->client, NULL, NULL);
+    if (a.group != NULL) { /* one more poll confirms the records that were written, so closing commits them */
+        (void)cairn_consumer_poll(c.consumer, 0, &(struct cairn_records *){NULL}, NULL);
+    }
     cairn_consumer_close(c.consumer);
     record_out_close(&c.out);
     coded_free(c.coded);

@@ -102,7 +102,7 @@ struct produce {
     struct cli *cli;
     const struct produce_args *args;
     int32_t partition;
-    uint32_t delivery_timeout_ms; /* 0: the library's */
+    uint32_t delivery_timeout_ms; /* 0: the default */
     int64_t due_ms;               /* --deliver-at, or the delay of --deliver-after */
     bool json;                    /* lines are JSON */
     bool json_assumed;            /* only because of --json: the first line with content decides */
@@ -562,7 +562,7 @@ static int produce_open(struct produce *p, const struct command *command)
     struct cairn_options *options = cairn_options_new();
     int rv;
 
-    cli_option_set(options, "max_block_ms", p->cli->timeout_ms);
+    cli_producer_options(p->cli, options);
     rv = cli_options(command, &p->args->options, options);
     if (rv == EXIT_OK && p->args->compression != NULL) {
         (void)cairn_options_set(options, "compression", p->args->compression);

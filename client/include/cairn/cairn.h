@@ -25,6 +25,7 @@
 #include <cairn/options.h>
 #include <cairn/producer.h>
 #include <cairn/queue.h>
+#include <cairn/version.h>
 #include <cairn/worker.h>
 
 #endif

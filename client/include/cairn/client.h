@@ -46,6 +46,7 @@
 #include <cairn/error.h>
 #include <cairn/export.h>
 #include <cairn/options.h>
+#include <cairn/version.h>
 
 #ifdef __cplusplus
 extern "C" {
@@ -55,7 +56,9 @@ struct cairn_client;
 
 /* @bootstrap: HOST:PORT[,HOST:PORT...], one or more nodes of the cluster. The client asks them for the other nodes.
  * @options may be NULL. The client connects in the background: if the cluster cannot be reached, later calls report
- * this. Errors: CAIRN_ERR_INVALID (@bootstrap), CAIRN_ERR_CONFIG (an option), CAIRN_ERR_NOMEM, CAIRN_ERR_IO. */
+ * this. It tries all addresses at once, and if they answer for different clusters, those calls return
+ * CAIRN_ERR_CLUSTER_MISMATCH. Errors: CAIRN_ERR_INVALID (@bootstrap), CAIRN_ERR_CONFIG (an option), CAIRN_ERR_NOMEM,
+ * CAIRN_ERR_IO. */
 CAIRN_API int cairn_client_open(const char *bootstrap, const struct cairn_options *options, struct cairn_client **out,
                                 struct cairn_error *error);
 

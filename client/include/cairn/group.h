@@ -6,57 +6,53 @@
  *     #include <signal.h>
  *     #include <stdio.h>
  *
- *     static struct cairn_consumer *consumer;
  *     static volatile sig_atomic_t stopping;
  *
  *     static void on_signal(int number)
  *     {
- *         (void)number;
- *         stopping = 1;
- *         cairn_consumer_wakeup(consumer);
+ *         stopping = number;
  *     }
  *
  *     int main(void)
  *     {
  *         const char *topics[] = {"orders", "payments"};
  *         struct cairn_options *options = cairn_options_new();
+ *         struct cairn_consumer *consumer = NULL;
  *         struct cairn_client *client = NULL;
  *         struct cairn_records *records;
  *         struct cairn_record record;
  *         struct cairn_error error;
- *         int rv = cairn_client_open("127.0.0.1:7400", NULL, &client, &error);
  *
+ *         signal(SIGINT, on_signal);
+ *         signal(SIGTERM, on_signal);
  *         cairn_options_set(options, "group_id", "webhook-delivery");
- *         if (rv == 0) {
- *             rv = cairn_consumer_open(client, options, &consumer, &error);
- *         }
- *         cairn_options_free(options);
- *         if (rv == 0) {
- *             signal(SIGINT, on_signal);
- *             signal(SIGTERM, on_signal);
- *             rv = cairn_consumer_subscribe(consumer, topics, 2, &error);
- *         }
- *         while (rv == 0 && !stopping) {
- *             rv = cairn_consumer_poll(consumer, 60000, &records, &error);
- *             while (rv == 0 && cairn_records_next(records, &record)) {
+ *         bool ok = cairn_client_open("127.0.0.1:7400", NULL, &client, &error) == 0 &&
+ *                   cairn_consumer_open(client, options, &consumer, &error) == 0 &&
+ *                   cairn_consumer_subscribe(consumer, topics, 2, &error) == 0;
+ *         while (ok) {
+ *             ok = cairn_consumer_poll(consumer, 500, &records, &error) == 0;
+ *             if (stopping) {
+ *                 break; // after the poll, which confirms the records before it
+ *             }
+ *             while (cairn_records_next(records, &record)) {
  *                 printf("%s %d %lld\n", cairn_records_topic(records), cairn_records_partition(records),
  *                        (long long)record.offset);
  *             }
  *             fflush(stdout);
  *         }
- *         if (rv != 0) {
+ *         if (!ok) {
  *             fprintf(stderr, "%s\n", error.text);
  *         }
- *         signal(SIGINT, SIG_DFL); // the handler must not use a closed consumer
- *         signal(SIGTERM, SIG_DFL);
- *         cairn_consumer_close(consumer); // commits what was processed, and leaves the group
+ *         cairn_consumer_close(consumer);
  *         cairn_client_close(client);
- *         return rv == 0 ? 0 : 1;
+ *         cairn_options_free(options);
+ *         return ok ? 0 : 1;
  *     }
  *
  * Each record is processed at least once. By default the consumer commits automatically: every auto_commit_interval_ms,
  * before it gives up partitions, and when it closes. It commits only records that count as processed. The records of
- * one poll count as processed when the program polls again, so a record that it still works on is never skipped.
+ * one poll count as processed when the program polls again or commits. So if it cannot process a record, it just closes
+ * the consumer, and the record comes again.
  *
  * A program that gives records to several threads sets done_by=record and calls cairn_consumer_done for each record
  * (client/examples/workers.c). With auto_commit=false the program commits by itself.
@@ -103,10 +99,11 @@ CAIRN_API int cairn_consumer_subscribe(struct cairn_consumer *consumer, const ch
                                        struct cairn_error *error);
 
 /* Gives up all partitions and leaves the group. First the rebalance callback gets CAIRN_REBALANCE_REVOKED and, with
- * auto_commit, the consumer commits what was processed. With done_by=record, other members read again what is not
- * done by then. A static member (group_instance_id) keeps its place if it returns within the session timeout. The
- * call waits for the group's coordinator, a few seconds at most. Errors: CAIRN_ERR_INVALID (called in a callback, or
- * after fork()), CAIRN_ERR_BUSY (another thread polls). */
+ * auto_commit, the consumer commits what was processed. That excludes the records of the last poll, even if the
+ * callback commits, unless the program has committed them before or reported them as done. A static member
+ * (group_instance_id) keeps its place if it returns within the session timeout. The call waits for the group's
+ * coordinator, a few seconds at most. Errors: CAIRN_ERR_INVALID (called in a callback, or after fork()), CAIRN_ERR_BUSY
+ * (another thread polls). */
 CAIRN_API int cairn_consumer_unsubscribe(struct cairn_consumer *consumer);
 
 /* Sets the callback for changes of the partitions. Poll, unsubscribe and close call it in their own thread.

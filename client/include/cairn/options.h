@@ -53,7 +53,8 @@
  *                            Records without a key go to another partition after each batch; they wait for the answer
  *                            to the last batch, whichever partition it went to. While 1,024 batches have no answer, all
  *                            further ones wait their turn, and grow. Default: 5
- *   batch_size_bytes         a batch of this size is sent without waiting longer. Default: 262144
+ *   batch_size_bytes         a batch of this size is sent without waiting longer. So is one that reaches its topic's
+ *                            max.message.bytes. Default: 262144
  *   buffer_max_bytes         memory for all batches that have no answer yet. Default: 67108864
  *   compression              none, gzip, snappy, lz4 or zstd. Default: none
  *   partitioner              the hash that chooses a key's partition. murmur2 agrees with Java, kafka-python, franz-go
@@ -61,13 +62,16 @@
  *                            librdkafka's names murmur2_random, consistent_random and fnv1a_random work too. An empty
  *                            key is hashed like any other. Default: murmur2, but once.partitioner for a topic with
  *                            once.by, a schedule topic or its target
+ *   choose_partitions        true: the program chooses partitions. false: a record with a key is refused if its
+ *                            partition is 0, as in a message that leaves it unset, and the key belongs to another one.
+ *                            Default: false
  *   callbacks                where the delivery callback runs. background: on the client's thread; dispatch: in the
  *                            program's call of cairn_producer_dispatch. Default: background
  *   max_block_ms             how long cairn_producer_send may wait for room in the buffer or for the topic's metadata;
  *                            0: it never waits. Default: 60000
  *   delivery_timeout_ms      a batch without an answer ends after this time: with CAIRN_ERR_UNKNOWN_OUTCOME if it was
  *                            ever sent, otherwise with CAIRN_ERR_TIMEOUT, or CAIRN_ERR_AUTHENTICATION if the client's
- *                            login is refused. Default: 30000
+ *                            login is refused. Default: 300000, and 30000 in a worker
  *   in_flight_max            how many batches of a partition may be sent without an answer, 1 to 5. Default: 5
  *   transactional_id         the name under which the producer has transactions (<cairn/producer.h>). Default: empty,
  *                            so it has none

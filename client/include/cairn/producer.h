@@ -7,33 +7,25 @@
  *     {
  *         struct cairn_message message = {.topic = "orders", .partition = CAIRN_PARTITION_ANY,
  *                                         .key = "customer 7", .key_size = 10, .value = "hello", .value_size = 5};
- *         struct cairn_producer *producer = NULL;
- *         struct cairn_client *client = NULL;
+ *         struct cairn_producer *producer;
+ *         struct cairn_client *client;
  *         struct cairn_error error;
- *         int rv = cairn_client_open("127.0.0.1:7400", NULL, &client, &error);
  *
- *         if (rv == 0) {
- *             rv = cairn_producer_open(client, NULL, &producer, &error);
- *         }
- *         if (rv == 0) {
- *             rv = cairn_producer_send(producer, &message, &error);
- *         }
- *         if (rv == 0) {
- *             rv = cairn_producer_flush(producer, 10000, &error); // 0: all records are on the disks of a majority
- *         }
- *         if (rv != 0) {
+ *         if (cairn_client_open("127.0.0.1:7400", NULL, &client, &error) != 0 ||
+ *             cairn_producer_open(client, NULL, &producer, &error) != 0 ||
+ *             cairn_producer_send_confirmed(producer, &message, 30000, NULL, NULL, &error) != 0) {
  *             fprintf(stderr, "%s\n", error.text);
+ *             return 1;
  *         }
- *         cairn_producer_close(producer, 0);
- *         cairn_client_close(client);
- *         return rv == 0 ? 0 : 1;
+ *         return cairn_producer_close(producer, 0) != 0 || cairn_client_close(client) != 0;
  *     }
  *
- * cairn_producer_send copies the record into a batch and returns. Later the delivery callback reports the result:
+ * cairn_producer_send_confirmed waits for the record's result. cairn_producer_send returns at once, and the delivery
+ * callback, a flush or the close reports it. An invalid record fails alone, without the others of its batch.
  *
- *     CAIRN_OK                    The record is durable on a majority of replicas. The callback gets its offset.
- *     CAIRN_ERR_UNKNOWN_OUTCOME   The record may be in the log or not: no majority confirmed it within
- *                                 delivery_timeout_ms. If you send it again, it may be there twice.
+ *     CAIRN_OK                    The record is durable on a majority of replicas.
+ *     CAIRN_ERR_UNKNOWN_OUTCOME   The record may be in the log or not: no majority confirmed it in time. If you send
+ *                                 it again, it may be there twice.
  *     any other code              The record is certainly not in the log. */
 #ifndef CAIRN_PRODUCER_H
 #define CAIRN_PRODUCER_H
@@ -49,6 +41,7 @@ extern "C" {
 
 struct cairn_producer;
 struct cairn_record;   /* <cairn/consumer.h> */
+struct cairn_records;  /* <cairn/consumer.h> */
 struct cairn_consumer; /* <cairn/consumer.h> */
 
 #define CAIRN_PARTITION_ANY (-1) /* by the key and the option partitioner; without a key, partitions take turns */
@@ -64,7 +57,7 @@ struct cairn_header {
 /* The pointers need to be valid only during the call. Unset fields must be zero. */
 struct cairn_message {
     const char *topic;
-    int32_t partition; /* or CAIRN_PARTITION_ANY */
+    int32_t partition; /* or CAIRN_PARTITION_ANY; 0 with another partition's key needs the option choose_partitions */
     const void *key;   /* NULL: no key */
     size_t key_size;
     const void *value; /* NULL: a null value; in a compacted topic it deletes the key */
@@ -105,8 +98,7 @@ CAIRN_API int cairn_producer_open(struct cairn_client *client, const struct cair
 
 /* Calls @callback once for each batch, on the client's background thread, in the order of the records within each
  * partition. The callback must not block. It may call cairn_producer_send, which then never waits, but not flush or
- * close. Set it before the first send:
- * results that came earlier are not reported. */
+ * close. Set it before the first send: results that came earlier are not reported. */
 CAIRN_API void cairn_producer_on_delivery(struct cairn_producer *producer,
                                           void (*callback)(void *arg, const struct cairn_delivery *delivery),
                                           void *arg);
@@ -130,9 +122,18 @@ CAIRN_API int cairn_producer_dispatch(struct cairn_producer *producer, struct ca
  * records accepted before this was known end with the same code), CAIRN_ERR_LEADER_NOT_READY (within max_block_ms,
  * no node said where the topic's partitions are), CAIRN_ERR_INVALID (partition, sizes or timestamp; or the call is in
  * a delivery callback, and the producer is being closed), CAIRN_ERR_TOO_BIG, CAIRN_ERR_NOMEM. With a transactional_id
- * also CAIRN_ERR_TRANSACTION_STATE and CAIRN_ERR_PRODUCER_FENCED: no transaction is open, or it must be aborted. */
+ * also CAIRN_ERR_TRANSACTION_STATE and CAIRN_ERR_PRODUCER_FENCED: no transaction is open, or it must be aborted. After
+ * any error but CAIRN_ERR_BUFFER_FULL and CAIRN_ERR_LEADER_NOT_READY, an open transaction can only be aborted. */
 CAIRN_API int cairn_producer_send(struct cairn_producer *producer, const struct cairn_message *message,
                                   struct cairn_error *error);
+
+/* Sends @message, and waits at most @timeout_ms for its result. Any number of threads may do so at once, and their
+ * records share batches. On success, *partition and *offset say where the record is; both pointers may be NULL.
+ * Errors: those of cairn_producer_send, and the record's result. If the time is up, that is CAIRN_ERR_UNKNOWN_OUTCOME,
+ * and the producer goes on trying. Never call this on the background thread. */
+CAIRN_API int cairn_producer_send_confirmed(struct cairn_producer *producer, const struct cairn_message *message,
+                                            uint32_t timeout_ms, int32_t *partition, int64_t *offset,
+                                            struct cairn_error *error);
 
 /* Like cairn_producer_send, for a schedule topic: its target topic gets the record at @deliver_at_ms (milliseconds since
  * 1970), or at once if that has passed. This sets the header deliver_at. The record replaces the pending one with the
@@ -143,15 +144,15 @@ CAIRN_API int cairn_producer_send(struct cairn_producer *producer, const struct 
 CAIRN_API int cairn_producer_schedule(struct cairn_producer *producer, const struct cairn_message *message,
                                       int64_t deliver_at_ms, struct cairn_error *error);
 
-/* Sends all waiting batches, then waits until every record that was accepted before this call has a result. Returns 0
- * if all records that got a result since the last flush were acknowledged. Errors: CAIRN_ERR_TIMEOUT (some records
- * have no result yet); otherwise the code of the first record since the last flush that was not acknowledged. Never
- * call this on the background thread. */
+/* Waits until every record that was accepted before this call has a result, and answers for those that this thread or a
+ * callback on the background thread has sent since the last flush. In a thread that never sends, it answers for all.
+ * Errors: CAIRN_ERR_TIMEOUT (some of them have no result yet); otherwise the code of the first one that was not
+ * acknowledged. Never call this on the background thread. */
 CAIRN_API int cairn_producer_flush(struct cairn_producer *producer, uint32_t timeout_ms, struct cairn_error *error);
 
 /* Transactions, for producers with the option transactional_id: records in any partitions, and a consumer group's
- * offsets, count all together or not at all. client/examples/exactly_once.c reads records, changes them and writes
- * them, each exactly once.
+ * offsets, count all together or not at all. To read records and write their results exactly once, you need only
+ * cairn_producer_transform.
  *
  * Between begin and commit, send as usual. CAIRN_OK in the delivery callback then means that the record is durable, and
  * counts if the transaction is committed. Consumers get the records after the commit, unless they ask for uncommitted
@@ -164,6 +165,22 @@ CAIRN_API int cairn_producer_flush(struct cairn_producer *producer, uint32_t tim
  * go on. A transaction that is open for longer than transaction_timeout_ms is aborted with the same error. If no newer
  * producer exists, cairn_producer_abort() then succeeds, and this one can begin again. */
 
+/* Sends the results of @record with @producer, and returns 0. Any other value aborts the transaction. @error is never
+ * NULL. */
+typedef int (*cairn_transform_callback)(void *arg, struct cairn_producer *producer, const struct cairn_records *records,
+                                        const struct cairn_record *record, struct cairn_error *error);
+
+/* One round of the exactly-once loop; call it again and again (client/examples/exactly_once.c). It polls @consumer for
+ * at most @timeout_ms, calls @process for each record, and commits the results and the offsets in one transaction. If
+ * anything fails, it aborts, and the records come again. The consumer needs the options group_id and auto_commit=false.
+ *
+ * Returns 0 also if no record came, or a rebalance has intervened. Errors: the value of @process, and those of
+ * cairn_consumer_poll and the calls below. After CAIRN_ERR_PRODUCER_FENCED, close the producer and the consumer. After
+ * any other error you may call it again; after CAIRN_ERR_UNKNOWN_OUTCOME, that call learns how the commit has ended. */
+CAIRN_API int cairn_producer_transform(struct cairn_producer *producer, struct cairn_consumer *consumer,
+                                       uint32_t timeout_ms, cairn_transform_callback process, void *arg,
+                                       struct cairn_error *error);
+
 /* Begins a transaction. May wait until the last one has ended everywhere. Errors: CAIRN_ERR_TIMEOUT,
  * CAIRN_ERR_PRODUCER_FENCED, CAIRN_ERR_TRANSACTION_STATE (a transaction is open, or the outcome of its commit is not
  * known yet), CAIRN_ERR_INVALID (no transactional_id),
@@ -173,7 +190,8 @@ CAIRN_API int cairn_producer_begin(struct cairn_producer *producer, uint32_t tim
 /* Commits with the transaction what @consumer has processed: for each partition, the offset after the last record that
  * cairn_records_next returned. The consumer needs the options group_id and auto_commit=false. Call this once in a
  * transaction, after all its records were read. After an error the transaction can only be aborted. Errors: those of
- * cairn_consumer_commit, CAIRN_ERR_PRODUCER_FENCED, CAIRN_ERR_TRANSACTION_STATE. */
+ * cairn_consumer_commit, CAIRN_ERR_PRODUCER_FENCED, CAIRN_ERR_TRANSACTION_STATE (also if the consumer has not polled
+ * since an abort rewound it). */
 CAIRN_API int cairn_producer_send_offsets(struct cairn_producer *producer, struct cairn_consumer *consumer,
                                           uint32_t timeout_ms, struct cairn_error *error);
 
@@ -185,18 +203,24 @@ CAIRN_API int cairn_producer_send_offsets(struct cairn_producer *producer, struc
  *                                  If begin returns this error, too, nobody can tell any more. */
 CAIRN_API int cairn_producer_commit(struct cairn_producer *producer, uint32_t timeout_ms, struct cairn_error *error);
 
-/* Aborts the transaction: its records and offsets never count. The consumer's position stays, so seek to read the same
- * records again. Returns 0 also if none is open. Errors: CAIRN_ERR_TIMEOUT (it will be aborted, but consumers may have
- * to wait for that), CAIRN_ERR_PRODUCER_FENCED (it was aborted already), CAIRN_ERR_TRANSACTION_STATE (the commit was
- * sent already: call cairn_producer_commit again). */
+/* Aborts the transaction: its records and offsets never count, and its input comes again. The consumer's current poll
+ * ends, and it goes back to its last commit or seek. That is the consumer whose offsets this producer has sent or,
+ * before any were sent, one with group_id and auto_commit=false that this thread polls.
+ *
+ * Returns 0 also if none is open. Errors: CAIRN_ERR_TIMEOUT (it will be aborted, but consumers may have to wait for
+ * that), CAIRN_ERR_PRODUCER_FENCED (it was aborted already), CAIRN_ERR_TRANSACTION_STATE (the commit was sent already:
+ * call cairn_producer_commit again). */
 CAIRN_API int cairn_producer_abort(struct cairn_producer *producer, uint32_t timeout_ms, struct cairn_error *error);
 
 CAIRN_API void cairn_producer_stats(struct cairn_producer *producer, struct cairn_producer_stats *stats);
 
-/* Flushes for at most @timeout_ms. An open transaction is aborted. Records that have no result then end with
- * CAIRN_ERR_UNKNOWN_OUTCOME if they were ever sent, and with another code if not; the callback is still called for
- * them. NULL is allowed. If this returns an error, nothing was closed: CAIRN_ERR_INVALID (called in a delivery
- * callback, or after fork()), CAIRN_ERR_BUSY (another thread waits in send or flush). */
+/* Flushes for at most @timeout_ms. Records that have no result then end with CAIRN_ERR_UNKNOWN_OUTCOME if they were
+ * ever sent, and with another code if not; the callback is still called for them. NULL is allowed.
+ *
+ * Returns the first failure of a record that no call or callback had reported before this call. An open transaction is
+ * aborted; if it has records, this returns CAIRN_ERR_TRANSACTION_STATE. The producer is closed all the same, except
+ * after CAIRN_ERR_INVALID (called in a delivery callback, or after fork()) and CAIRN_ERR_BUSY (another thread waits in
+ * send or flush). */
 CAIRN_API int cairn_producer_close(struct cairn_producer *producer, uint32_t timeout_ms);
 
 #ifdef __cplusplus

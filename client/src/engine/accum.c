@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "client/src/engine/outcomes.h"
 #include "proto/record/partitioner.h"
 
 void accum_init(struct accum *a, struct producer_host *host, struct buf_pool *pool, const struct accum_config *config,
@@ -111,6 +112,26 @@ int accum_topic_update(struct accum *a, struct accum_topic *t, uint32_t count, i
     return 0;
 }
 
+static uint32_t key_partition(const struct accum_topic *t, const struct accum_record *r)
+{
+    return once_partitioner_hash(t->partitioner, r->key, (size_t)r->key_length) % t->partition_count;
+}
+
+bool accum_is_misplaced(const struct accum *a, const struct accum_topic *t, const struct accum_record *r)
+{
+    return r->partition == 0 && r->key_length >= 0 && !a->config.chooses_partitions && t->partition_count > 1 &&
+           key_partition(t, r) != 0;
+}
+
+/* A single record may be larger. */
+static size_t batch_limit(const struct accum *a, const struct accum_topic *t)
+{
+    if (t->batch_max_bytes != 0 && t->batch_max_bytes < a->config.batch_size_bytes) {
+        return t->batch_max_bytes;
+    }
+    return a->config.batch_size_bytes;
+}
+
 static int accum_pick(struct accum *a, struct accum_topic *t, const struct accum_record *r,
                       struct producer_partition **out)
 {
@@ -126,14 +147,14 @@ static int accum_pick(struct accum *a, struct accum_topic *t, const struct accum
         return ERR_REFUSED;
     }
     if (r->partition >= 0) {
-        if ((uint32_t)r->partition >= t->partition_count) {
+        if ((uint32_t)r->partition >= t->partition_count || accum_is_misplaced(a, t, r)) {
             return ERR_INVALID;
         }
         i = (uint32_t)r->partition;
     } else if (r->key_length >= 0) {
-        i = once_partitioner_hash(t->partitioner, r->key, (size_t)r->key_length) % t->partition_count;
+        i = key_partition(t, r);
     } else {
-        if (t->sticky_bytes >= a->config.batch_size_bytes) { /* a batch's worth each */
+        if (t->sticky_bytes >= batch_limit(a, t)) { /* a batch's worth each */
             t->sticky_bytes = 0;
             t->sticky_before = t->sticky;
             t->sticky = (t->sticky + 1 + (uint32_t)rng_below(&a->rng, t->partition_count - 1)) % t->partition_count;
@@ -238,8 +259,8 @@ static int accum_open(struct accum *a, struct producer_partition *p, size_t need
     while (capacity < p->arena_hint && p->arena_hint > PRODUCER_ARENA_GUESS_BYTES) {
         capacity *= 2;
     }
-    if (capacity > a->config.batch_size_bytes) {
-        capacity = a->config.batch_size_bytes;
+    if (capacity > batch_limit(a, p->topic)) {
+        capacity = batch_limit(a, p->topic);
     }
     capacity = capacity < need ? need : capacity;
     if (a->used_bytes + capacity > a->config.buffer_max_bytes) {
@@ -271,15 +292,16 @@ static int accum_open(struct accum *a, struct producer_partition *p, size_t need
 static bool accum_grow(struct accum *a, struct batch *b, size_t need)
 {
     size_t capacity = b->builder.capacity;
+    size_t limit = batch_limit(a, b->partition->topic);
 
     need += b->builder.position;
-    if (need > a->config.batch_size_bytes) {
+    if (need > limit) {
         return false;
     }
     while (capacity < need) {
         capacity *= 2;
     }
-    capacity = capacity > a->config.batch_size_bytes ? a->config.batch_size_bytes : capacity;
+    capacity = capacity > limit ? limit : capacity;
     if (a->used_bytes + (capacity - b->builder.capacity) > a->config.buffer_max_bytes) {
         return false;
     }
@@ -301,6 +323,7 @@ static inline int accum_copy(struct batch *b, const struct accum_record *r)
     }
     if (rv == 0) {
         b->tags[b->builder.count - 1] = r->tag;
+        b->owners[b->builder.count - 1] = r->owner;
     }
     return rv;
 }
@@ -323,7 +346,7 @@ static int accum_make_room(struct accum *a, struct producer_partition *p, const 
     int rv;
 
     if (p->open != NULL && !accum_grow(a, p->open, need)) {
-        if (a->under_way >= PRODUCER_WINDOW_BATCHES && p->open->builder.position + need <= a->config.batch_size_bytes) {
+        if (a->under_way >= PRODUCER_WINDOW_BATCHES && p->open->builder.position + need <= batch_limit(a, p->topic)) {
             return ERR_BUFFER_FULL; /* rather wait for memory than begin one more small batch */
         }
         accum_seal(p);
@@ -413,6 +436,22 @@ uint64_t accum_flush(struct accum *a, bool *wake)
 bool accum_flushed(const struct accum *a, uint64_t number)
 {
     return list_empty(&a->all) || list_entry(a->all.next, struct batch, all_link)->number >= number;
+}
+
+bool accum_flushed_for(const struct accum *a, uint64_t number, uint64_t owner)
+{
+    list_for_each (pos, &a->all) {
+        const struct batch *b = list_entry(pos, struct batch, all_link);
+        if (b->number >= number) {
+            break;
+        }
+        for (int32_t i = 0; i < b->builder.count; i++) {
+            if (owner == OWNER_ANY || b->owners[i] == OWNER_ANY || b->owners[i] == owner) {
+                return false;
+            }
+        }
+    }
+    return true;
 }
 
 static void accum_take(struct accum *a, struct producer_partition *p, struct list *out)

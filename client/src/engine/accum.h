@@ -38,6 +38,7 @@ struct accum_config {
     unsigned in_flight_max; /* batches a partition */
     bool has_partitioner;   /* false: each topic's own is used */
     uint8_t partitioner;    /* enum once_partitioner */
+    bool chooses_partitions; /* false: partition 0 may only mean that the program has not set it */
 };
 
 struct accum_topic {
@@ -50,7 +51,8 @@ struct accum_topic {
     uint32_t sticky_before; /* the partition that got them before */
     size_t sticky_bytes;    /* of records without a key, since they go to this partition */
     bool sticky_stuck;       /* it had no room at the last tick either */
-    bool is_schedule;        /* these two as in struct meta_topic */
+    uint32_t batch_max_bytes; /* these three as in struct meta_topic */
+    bool is_schedule;
     uint8_t partitioner;
     bool gone;               /* the topic does not exist, so it accepts no records */
     uint64_t asked_ns;       /* when the question was sent whose answer is the newest one about this topic */
@@ -127,6 +129,7 @@ struct accum_record {
     int32_t header_count;
     int64_t timestamp_ms;
     void *tag;
+    uint64_t owner;  /* outcomes.h */
     bool scheduled; /* only a schedule topic may get it */
 };
 
@@ -156,6 +159,8 @@ static inline void accum_unlock(struct accum *a)
  * errors of the topic; ERR_INVALID (partition, lengths, timestamp, name); ERR_TOO_BIG; ERR_NOMEM;
  * ERR_REFUSED (r->scheduled). */
 int accum_append(struct accum *a, const struct accum_record *r, bool *wake) MUST_USE;
+/* Whether accum_append() refuses @r because it names partition 0 of @t, and its key belongs to another one. */
+bool accum_is_misplaced(const struct accum *a, const struct accum_topic *t, const struct accum_record *r);
 /* Whether the topic would take a record. Errors, and *wake: as for accum_append(). Locked by the caller. */
 int accum_check_topic(struct accum *a, const char *name, bool *wake) MUST_USE;
 
@@ -163,6 +168,8 @@ int accum_check_topic(struct accum *a, const char *name, bool *wake) MUST_USE;
 uint64_t accum_flush(struct accum *a, bool *wake);
 /* True if every batch up to @number has ended and its result was reported. Locked by the caller. */
 bool accum_flushed(const struct accum *a, uint64_t number);
+/* The same for the records that a flush of @owner answers for (outcomes.h). */
+bool accum_flushed_for(const struct accum *a, uint64_t number, uint64_t owner);
 
 /* For the sender. The caller holds the lock here as well. */
 

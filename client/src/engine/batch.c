@@ -9,6 +9,7 @@
 bool batch_renew(struct batch *b, struct buf_pool *pool, size_t capacity)
 {
     void **tags = b->tags;
+    uint64_t *owners = b->owners;
     uint32_t tags_capacity = b->tags_capacity;
     struct buf *memory = buf_new(pool, capacity);
 
@@ -17,6 +18,7 @@ bool batch_renew(struct batch *b, struct buf_pool *pool, size_t capacity)
     }
     memset(b, 0, sizeof *b);
     b->tags = tags;
+    b->owners = owners;
     b->tags_capacity = tags_capacity;
     b->memory = memory;
     b->base_offset = -1;
@@ -49,6 +51,7 @@ void batch_free(struct batch *b)
 {
     batch_drop_memory(b);
     free(b->tags);
+    free(b->owners);
     free(b);
 }
 
@@ -81,6 +84,11 @@ int batch_reserve_tag(struct batch *b)
         return ERR_NOMEM;
     }
     b->tags = tags;
+    uint64_t *owners = realloc(b->owners, capacity * sizeof *owners);
+    if (owners == NULL) {
+        return ERR_NOMEM;
+    }
+    b->owners = owners;
     b->tags_capacity = capacity;
     return 0;
 }

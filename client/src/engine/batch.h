@@ -26,6 +26,7 @@ struct batch {
     struct buf *memory;
     struct record_builder builder;
     void **tags; /* one for each record; this memory stays with the struct when the batch is reused */
+    uint64_t *owners;  /* likewise; see outcomes.h */
     uint32_t tags_capacity;
     uint64_t number;     /* in order of creation */
     uint64_t created_ns; /* by its first record */
@@ -44,6 +45,8 @@ struct batch {
     bool ambiguous;  /* an attempt may have been written, and nobody knows */
     bool sent_first; /* when this attempt was sent, no earlier request was without an answer */
     bool told;       /* its result was reported; only requests still need it */
+    bool is_extra;   /* a piece of a split batch (producer_split.c), whose room another piece gives back */
+    bool is_suspect; /* a piece that may be refused again: nothing is sent behind it */
     int status;
     int64_t base_offset;
     char *text; /* the error text of the node, or NULL */
@@ -58,7 +61,7 @@ bool batch_renew(struct batch *b, struct buf_pool *pool, size_t capacity);
 void batch_drop_memory(struct batch *b);
 /* Moves the records to a larger piece of memory, of @capacity bytes. Errors: ERR_NOMEM. */
 int batch_grow(struct batch *b, struct buf_pool *pool, size_t capacity) MUST_USE;
-/* Makes room for the next record's tag. Errors: ERR_NOMEM. */
+/* Makes room for the next record's tag and owner. Errors: ERR_NOMEM. */
 int batch_reserve_tag(struct batch *b) MUST_USE;
 
 /* Finishes the batch: compresses it, and writes producer id, epoch and sequence number. If it was finished before,

@@ -335,6 +335,12 @@ static void call_turn(struct engine_call *c)
 {
     struct engine *engine = c->engine;
 
+    if (engine->bootstrap.has_conflict) {
+        c->ambiguous = c->ambiguous || c->request != NULL;
+        memcpy(c->text, engine->bootstrap.conflict, sizeof c->text);
+        call_end(c, ERR_CLUSTER_MISMATCH, NULL);
+        return;
+    }
     if (c->message_size > FRAME_MESSAGE_MAX) {
         snprintf(c->text, sizeof c->text, "the request has %zu bytes, but the limit is %u: send less in one request",
                  c->message_size, FRAME_MESSAGE_MAX);

@@ -5,6 +5,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include <cairn/version.h>
+
 #include "client/src/engine/events.h"
 #include "client/src/engine/login_refusal.h"
 #include "proto/native/native.pb-c.h"
@@ -16,9 +18,12 @@ static const struct frame_limits conn_limits = {.message_max = FRAME_MESSAGE_MAX
 
 int conn_open(struct engine *engine, const char *address, struct meta_node *node, enum meta_lane lane, struct conn **out)
 {
-    struct conn *conn = calloc(1, sizeof *conn);
     int rv;
 
+    if (engine->bootstrap.has_conflict) {
+        return ERR_CLUSTER_MISMATCH;
+    }
+    struct conn *conn = calloc(1, sizeof *conn);
     if (conn == NULL) {
         return ERR_NOMEM;
     }
@@ -167,15 +172,11 @@ static void hello_apply(struct conn *conn, const Cairn__Native__HelloResponse *m
         return;
     }
     /* A node that belongs to no cluster yet sends zeros. */
-    if (m->cluster_id.len == sizeof nil && memcmp(m->cluster_id.data, nil, sizeof nil) != 0) {
-        if (engine->cluster_known && memcmp(engine->cluster_id, m->cluster_id.data, sizeof engine->cluster_id) != 0) {
-            snprintf(engine->trouble, sizeof engine->trouble, "%.100s belongs to another cluster", conn->address);
-            conn_drop(conn, ERR_CLUSTER_MISMATCH);
-            return;
-        }
-        memcpy(engine->cluster_id, m->cluster_id.data, sizeof engine->cluster_id);
-        engine->cluster_known = true;
+    bool has_cluster = m->cluster_id.len == sizeof nil && memcmp(m->cluster_id.data, nil, sizeof nil) != 0;
+    if (has_cluster && !bootstrap_greeted(conn, m->cluster_id.data, m->is_sick)) {
+        return;
     }
+    conn->is_probe = false;
     if (m->payload_max_bytes > 0 && m->payload_max_bytes < conn->payload_max) {
         conn->payload_max = m->payload_max_bytes;
     }
@@ -367,6 +368,9 @@ void conn_detach(struct conn *conn, int err, const char *text)
         return;
     }
     conn->state = CONN_CLOSING;
+    if (conn->is_probe && engine->bootstrap.has_healthy) {
+        return; /* nothing waits for it */
+    }
     login_note_failure(conn, err, text);
     if (was_ready) {
         meta_node_doubt(engine, node);

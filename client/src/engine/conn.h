@@ -52,6 +52,7 @@ struct conn {
     enum meta_lane lane;
     enum conn_state state;
     bool down_wanted; /* close at the next turn */
+    bool is_probe;    /* bootstrap.h; until its greeting is accepted */
     bool was_ready;   /* it has reached CONN_READY */
     bool suspect;     /* the node is slow to answer: ask other nodes first */
     uint64_t sick_ns; /* when the node said in its greeting that it is sick; 0: it did not */

@@ -171,7 +171,11 @@ struct conn *conn_any(struct engine *engine, uint64_t not_this)
     struct conn *poor = NULL;
     unsigned ready_count = 0;
     unsigned making = 0;
+    bool is_first_contact = !engine->cluster_known && engine->config.bootstrap_count > 1;
 
+    if (bootstrap_holds_calls(engine)) {
+        return NULL;
+    }
     list_for_each (pos, &engine->conns) {
         struct conn *conn = list_entry(pos, struct conn, link);
         if (conn->state == CONN_CONNECTING || conn->state == CONN_GREETING) {
@@ -190,7 +194,11 @@ struct conn *conn_any(struct engine *engine, uint64_t not_this)
     if (making < CONN_BOOTSTRAP_PARALLEL_MAX) {
         if (engine->now_ns >= engine->bootstrap_after_ns) {
             engine->bootstrap_after_ns = engine->now_ns + CONN_BOOTSTRAP_STAGGER_MS * NS_PER_MS;
-            conn_bootstrap(engine);
+            if (is_first_contact && poor == NULL) {
+                bootstrap_probe(engine);
+            } else {
+                conn_bootstrap(engine);
+            }
         }
         engine_wake_at(engine, engine->bootstrap_after_ns);
     }

@@ -161,8 +161,35 @@ void consumer_seek(struct consumer *c, struct consumer_partition *p, int64_t off
     consumer_refetch(c, p, offset, wake);
     p->done_offset = offset >= 0 ? offset : -1;
     p->given_offset = p->done_offset;
+    p->rewind_offset = p->done_offset;
     marks_clear(&p->marks);
     marks_clear(&p->failed);
+}
+
+void consumer_set_rewind_point(struct consumer *c)
+{
+    list_for_each (pos, &c->partitions) {
+        struct consumer_partition *p = list_entry(pos, struct consumer_partition, link);
+        if (p->done_offset >= 0) {
+            p->rewind_offset = p->done_offset;
+        }
+    }
+}
+
+bool consumer_rewind(struct consumer *c, bool *wake)
+{
+    bool has_moved = false;
+
+    list_for_each (pos, &c->partitions) {
+        struct consumer_partition *p = list_entry(pos, struct consumer_partition, link);
+
+        p->committed_offset = -1; /* the transaction's offset may be in its place, and must be sent again */
+        if (!p->removed && p->rewind_offset >= 0 && p->position > p->rewind_offset) {
+            consumer_seek(c, p, p->rewind_offset, wake);
+            has_moved = true;
+        }
+    }
+    return has_moved;
 }
 
 int consumer_assign(struct consumer *c, const char *topic, uint32_t partition, int64_t offset, bool *wake)
@@ -300,6 +327,7 @@ struct chunk *consumer_take(struct consumer *c, bool *wake)
         p->buffered_bytes -= chunk->size;
         if (chunk->status == 0) {
             p->position = chunk->end;
+            p->rewind_offset = p->rewind_offset >= 0 ? p->rewind_offset : chunk->begin;
         }
         if (!had_room && partition_has_room(c, p)) {
             consumer_wake(c, wake);

@@ -69,6 +69,7 @@ struct consumer_partition {
     int64_t position;         /* offset of the next record that poll returns, or CONSUMER_EARLIEST, CONSUMER_LATEST */
     uint64_t generation;      /* consumer.seeks at its last seek, so it also differs from an earlier assignment */
     int64_t done_offset;      /* the program has processed all records below; -1: not known */
+    int64_t rewind_offset;    /* where the records begin that no commit covers yet; -1: none were taken */
     int64_t given_offset;     /* with done_by_record: the program got all records below, */
     struct marks marks;       /* and has not processed these */
     int64_t failed_end;       /* the offset after the newest of @failed */
@@ -167,6 +168,10 @@ int consumer_assign(struct consumer *c, const char *topic, uint32_t partition, i
 void consumer_unassign(struct consumer *c, struct consumer_partition *p, bool *wake);
 void consumer_seek(struct consumer *c, struct consumer_partition *p, int64_t offset, bool *wake);
 void consumer_pause(struct consumer *c, struct consumer_partition *p, bool paused, bool *wake);
+/* A transaction was committed, and covers what is processed. */
+void consumer_set_rewind_point(struct consumer *c);
+/* A transaction was aborted: all records since the last commit or seek come again. False: there are none. */
+bool consumer_rewind(struct consumer *c, bool *wake);
 /* Fetch again from @offset on, whether the program got these records or not. Records that it has processed stay
  * processed. */
 void consumer_refetch(struct consumer *c, struct consumer_partition *p, int64_t offset, bool *wake);

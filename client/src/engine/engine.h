@@ -16,6 +16,7 @@
 #include <stdint.h>
 #include <sys/uio.h>
 
+#include "client/src/engine/bootstrap.h"
 #include "client/src/engine/limits.h"
 #include "client/src/engine/meta.h"
 #include "client/src/engine/rng.h"
@@ -85,6 +86,7 @@ struct engine {
     _Atomic uint32_t cut_off_node;
     bool reached_majority; /* another node was not, so @cut_off_node stays 0 */
     uint8_t cluster_id[16];
+    struct bootstrap bootstrap;
     unsigned bootstrap_next;     /* index of the address to try next */
     uint64_t bootstrap_after_ns; /* not before */
     unsigned bootstrap_failures; /* in a row */

@@ -27,6 +27,10 @@
 #define CLIENT_TICK_MS 100            /* how often timeouts are checked */
 #define ENGINE_EVENTS_MAX 1000        /* in one turn; further ones are dropped */
 
+/* After the first bootstrap address has answered, calls wait this long for others that ... */
+#define BOOTSTRAP_CONNECT_WAIT_MS 40   /* ... have not accepted the connection, and are probably dead */
+#define BOOTSTRAP_GREETING_WAIT_MS 150 /* ... have accepted it */
+
 #define META_RETRY_MIN_MS 50  /* between refreshes */
 #define META_RETRY_MAX_MS 200 /* between refreshes while a leader or topic is missing */
 #define META_MAX_AGE_MS 60000 /* default */
@@ -51,7 +55,9 @@
 #define PRODUCER_LINGER_MS 5                    /* default */
 #define PRODUCER_MAX_BLOCK_MS 60000             /* default */
 /* default; shorter than the time for which partitions remember a producer */
-#define PRODUCER_DELIVERY_TIMEOUT_MS 30000
+#define PRODUCER_DELIVERY_TIMEOUT_MS 300000
+/* default for a worker's results: it sends them again by itself, but only while it holds the job's lock */
+#define WORKER_DELIVERY_TIMEOUT_MS 30000
 #define PRODUCER_REQUEST_PARTITIONS_MAX 512     /* batches in one request */
 #define PRODUCER_REQUEST_BYTES_MAX (8u << 20)   /* of batches in one request; a single batch may be larger */
 /* then the node answers for the partitions that are done: a slow one must not delay the others */

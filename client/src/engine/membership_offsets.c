@@ -264,6 +264,7 @@ static void commit_remember(struct membership_offsets *o)
         struct consumer_partition *p = consumer_find(c, part->topic->name, part->partition);
         if (p != NULL && part->error == 0 && memcmp(p->topic_id, part->of, sizeof part->of) == 0) {
             p->committed_offset = part->offset;
+            p->rewind_offset = o->transaction == NULL ? part->offset : p->rewind_offset;
         }
     }
     consumer_unlock(c);

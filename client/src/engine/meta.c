@@ -316,6 +316,7 @@ static bool meta_apply_topic(struct meta_topic *topic, const Cairn__Native__Topi
         topic->replaced_index = in->replaced_index;
         topic->partition_count = 0; /* it may have fewer partitions than the old one */
     }
+    topic->batch_max_bytes = in->batch_max_bytes;
     topic->is_schedule = in->is_schedule;
     topic->partitioner = (uint8_t)in->partitioner;
     if (in->n_partitions == 0 || !meta_topic_size(topic, (uint32_t)in->n_partitions)) {

@@ -52,6 +52,7 @@ struct meta_topic {
     int error;      /* error of the last answer: ERR_UNKNOWN_TOPIC, ...; ERR_LEADER_NOT_READY before the first one */
     uint32_t partition_count; /* 0: not known */
     struct meta_partition *partitions;
+    uint32_t batch_max_bytes; /* 0: not known */
     bool is_schedule;
     bool is_written;         /* a producer has had records for it */
     uint8_t partitioner;     /* enum once_partitioner */

@@ -54,6 +54,7 @@ static void producer_destroy(struct producer *p)
     while (!list_empty(&p->unused)) {
         batch_free(list_entry(list_pop_front(&p->unused), struct batch, link));
     }
+    outcomes_clear(&p->outcomes);
     accum_close(&p->accum);
     codec_scratch_close(&p->scratch);
     free(p->builds);
@@ -82,7 +83,7 @@ void producer_trim(struct producer *p, struct producer_partition *pp)
         list_remove(&b->link);
         list_push_back(&p->done, &b->link);
         pp->queue_count--;
-        pp->room_new++;
+        pp->room_new += !b->is_extra;
     }
     list_remove(&pp->room_link);
     list_push_back(&p->room_changed, &pp->room_link);
@@ -135,6 +136,9 @@ static void producer_explain(struct producer *p, struct batch *b)
                                              : "no answer";
     char text[2 * ERRMSG_SIZE];
 
+    if (b->status == ERR_CANCELLED && p->engine->bootstrap.has_conflict) {
+        b->status = ERR_CLUSTER_MISMATCH;
+    }
     if (b->text != NULL || (b->status != ERR_UNKNOWN_OUTCOME && b->status != ERR_TIMEOUT)) {
         return;
     }
@@ -184,6 +188,7 @@ static void producer_tell(struct producer *p)
     while (!list_empty(&told)) {
         struct batch *b = list_entry(list_pop_front(&told), struct batch, link);
         producer_count(p, b);
+        outcomes_note(&p->outcomes, b);
         if (producer_has_transactions(p)) {
             transaction_told(p, b);
         }
@@ -205,6 +210,7 @@ static bool topic_follow(struct producer *p, struct accum_topic *t)
 
     t->gone = meta_topic_gone(meta);
     t->asked_ns = meta->asked_ns;
+    t->batch_max_bytes = meta->batch_max_bytes;
     t->is_schedule = meta->is_schedule;
     t->partitioner = p->config.accum.has_partitioner ? p->config.accum.partitioner : meta->partitioner;
     if (t->gone) {
@@ -337,6 +343,9 @@ void producer_turn(struct producer *p)
 {
     bool tick = p->engine->now_ns >= p->tick_ns;
 
+    if (p->engine->bootstrap.has_conflict) {
+        producer_drop(p);
+    }
     if (tick) {
         producer_tick(p);
     }
@@ -444,7 +453,7 @@ void producer_drop(struct producer *p)
     accum_unlock(a);
 }
 
-void producer_close(struct producer *p)
+int producer_close(struct producer *p)
 {
     struct accum *a = &p->accum;
     struct accum_topic *t;
@@ -461,6 +470,7 @@ void producer_close(struct producer *p)
     accum_unlock(a);
     producer_drop(p);
     producer_tell(p);
+    int untold = outcomes_untold(&p->outcomes);
     HASH_ITER (hh, a->topics, t, next) {
         if (t->meta != NULL) {
             meta_topic_release(p->engine, t->meta);
@@ -470,6 +480,7 @@ void producer_close(struct producer *p)
     if (p->requests == 0) {
         producer_destroy(p);
     }
+    return untold;
 }
 
 /* See producer_build.h. This is the last thing that happens to a request. */

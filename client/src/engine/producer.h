@@ -12,6 +12,7 @@
 
 #include "client/src/engine/accum.h"
 #include "client/src/engine/engine.h"
+#include "client/src/engine/outcomes.h"
 #include "client/src/engine/transaction.h"
 #include "proto/record/codec.h"
 
@@ -61,6 +62,7 @@ struct producer {
     unsigned requests;             /* alive */
     bool closed;                   /* closed by the program; exists only until its requests have ended */
     struct producer_counts counts; /* written under the lock of accum.h */
+    struct outcomes outcomes;      /* likewise */
     struct producer_build *builds;
     size_t builds_count;
     size_t builds_capacity;
@@ -76,8 +78,8 @@ int producer_new(struct engine *engine, struct producer_host *host, const struct
                  struct producer **out) MUST_USE;
 
 /* End all batches and report them (ERR_UNKNOWN_OUTCOME if they were sent, ERR_CANCELLED if not), then free the
- * producer. Not inside a turn. */
-void producer_close(struct producer *p);
+ * producer. Not inside a turn. Returns what outcomes_untold() says in the end. */
+int producer_close(struct producer *p);
 
 /* Why records for @topic are not written yet, in words. Valid until the next turn. */
 const char *producer_delay_cause(struct producer *p, const char *topic);

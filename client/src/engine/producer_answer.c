@@ -74,7 +74,7 @@ static void partition_retry(struct producer *p, struct producer_partition *pp, b
 }
 
 /* The node has checked the batch and refuses it. */
-static void batch_refused(struct producer *p, struct batch *b, int err)
+static void batch_refused(struct producer *p, struct batch *b, const struct batch_refusal *refusal)
 {
     struct producer_partition *pp = b->partition;
     int32_t next = (int32_t)(((uint32_t)b->sequence + (uint32_t)b->builder.count) & INT32_MAX);
@@ -85,7 +85,11 @@ static void batch_refused(struct producer *p, struct batch *b, int err)
     } else {
         pp->reset_wanted = true;
     }
-    producer_end(p, b, b->ambiguous ? ERR_UNKNOWN_OUTCOME : err, -1);
+    if (b->ambiguous) {
+        producer_end(p, b, ERR_UNKNOWN_OUTCOME, -1);
+    } else if (!producer_split(p, b, refusal)) {
+        producer_end(p, b, refusal->error, -1);
+    }
 }
 
 /* Only a group's retries wait for room. In a schedule topic, that would hold up the producer's cancellations. */
@@ -96,9 +100,10 @@ static bool is_retried(const struct producer_partition *pp, int err)
     return err == ERR_QUEUE_FULL ? suffix != NULL && strcmp(suffix, ".failed") == 0 : err_retriable(err);
 }
 
-static void batch_failed(struct producer *p, struct batch *b, int err, bool hinted)
+static void batch_failed(struct producer *p, struct batch *b, const struct batch_refusal *refusal, bool hinted)
 {
     struct producer_partition *pp = b->partition;
+    int err = refusal->error;
 
     assert(b->state == BATCH_SENT && pp->on_wire > 0);
     b->state = BATCH_QUEUED;
@@ -121,7 +126,7 @@ static void batch_failed(struct producer *p, struct batch *b, int err, bool hint
     if (error_is_ambiguous(err)) {
         b->ambiguous = true;
     } else if (!is_retried(pp, err)) {
-        batch_refused(p, b, err);
+        batch_refused(p, b, refusal);
         return;
     }
     partition_retry(p, pp, hinted);
@@ -142,6 +147,8 @@ struct answer {
     const char *leader_address;
     uint64_t leader_epoch;
     const char *text;
+    const uint32_t *invalid_records;
+    size_t n_invalid_records;
 };
 
 static void batch_answer(struct producer *p, struct producer_entry *e, const struct request *r, const struct answer *a)
@@ -168,7 +175,7 @@ static void batch_answer(struct producer *p, struct producer_entry *e, const str
     if (a->err == ERR_NOT_LEADER) {
         meta_not_leader(engine, pp->topic->meta, pp->partition, node, a->leader, a->leader_address, a->leader_epoch);
         hinted = a->leader != 0 && a->leader != node;
-    } else if (err_retriable(a->err)) {
+    } else if (err_retriable(a->err) || a->err == ERR_BATCH_TOO_BIG) { /* the limit may have been lowered */
         meta_topic_refresh(engine, pp->topic->meta);
     }
     if (pp->queue.next == &b->link) { /* the batches behind it are only refused because it is missing */
@@ -177,7 +184,7 @@ static void batch_answer(struct producer *p, struct producer_entry *e, const str
     if (!is_retried(pp, a->err) && a->text != NULL && a->text[0] != '\0' && b->text == NULL) {
         b->text = strdup(a->text);
     }
-    batch_failed(p, b, a->err, hinted);
+    batch_failed(p, b, &(struct batch_refusal){a->err, a->invalid_records, a->n_invalid_records}, hinted);
 }
 
 /* One error for all: the whole request failed. */
@@ -240,7 +247,9 @@ void producer_answer(struct request *r, int status, const struct frame *frame)
                                 .leader = result->leader_node,
                                 .leader_address = result->leader_address,
                                 .leader_epoch = result->leader_epoch,
-                                .text = result->error_text};
+                                .text = result->error_text,
+                                .invalid_records = result->invalid_records,
+                                .n_invalid_records = result->n_invalid_records};
         }
         batch_answer(p, &entries[i], r, &a);
     }

@@ -25,6 +25,15 @@ struct producer_pick {
     size_t build; /* index */
 };
 
+/* Why a node has refused a batch. */
+struct batch_refusal {
+    int error;
+    const uint32_t *records; /* the invalid ones, as far as the node has named them */
+    size_t n_records;
+};
+
+/* Replaces @b, which was certainly not written, by pieces without sequence numbers. False: it must fail as a whole. */
+bool producer_split(struct producer *p, struct batch *b, const struct batch_refusal *refusal);
 void producer_release(struct request *r);
 
 #endif

@@ -159,6 +159,7 @@ static void partition_pick(struct producer *p, struct producer_partition *pp)
     struct meta_node *node = NULL;
     struct conn *conn;
     unsigned round = 0;
+    unsigned window = p->config.accum.in_flight_max; /* after a split, the queue is longer */
 
     if (newest->state == BATCH_SENT && !pp->retrying && !pp->reset_wanted &&
         p->sent_generation == p->engine->meta.generation) {
@@ -182,6 +183,10 @@ static void partition_pick(struct producer *p, struct producer_partition *pp)
         void *items = p->picks;
         size_t build;
 
+        if (window == 0) {
+            return;
+        }
+        window = b->is_suspect && b->state != BATCH_DONE ? 0 : window - 1;
         if (b->state != BATCH_QUEUED) {
             continue;
         }

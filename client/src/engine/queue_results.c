@@ -14,10 +14,7 @@
  * 1. A job that began after the result was made has succeeded, and the topic has taken no result since it was made.
  *    The topic then counts as one that has never taken a result.
  * 2. The topic has never taken a result from this worker, and any job has succeeded. Between two successes, this fails
- *    at most FAILED_FIRST_JOBS_MIN first attempts, or the concurrency if that is more. Later attempts have no limit.
- *
- * A node refuses a whole batch for one bad record. The results of such a batch are sent again one by one, so that only
- * the bad one fails. */
+ *    at most FAILED_FIRST_JOBS_MIN first attempts, or the concurrency if that is more. Later attempts have no limit. */
 #include <assert.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -54,7 +51,6 @@ struct job_result {
     bool is_waiting;   /* to be sent again; otherwise the producer has it */
     bool is_failing;   /* it has failed or is overdue, and stops the worker until it is written */
     bool is_refused;   /* by its topic: see concerns_one_topic() */
-    bool goes_alone;   /* in a batch of its own */
     bool is_withdrawn; /* the program was told that its topic is missing. It only waits for that, and is never sent */
     int32_t partition; /* of its last batch; -1: it was in none */
     struct accum_record record;
@@ -406,9 +402,6 @@ void engine_queue_results_delivered(const struct cairn_delivery *delivery)
             job->has_written_result = true;
             measure_latency(result);
             result_free(result);
-        } else if (concerns_one_record(delivery->code) && delivery->count > 1 && !MUTANT(BATCH_FAILS_ALL_RESULTS)) {
-            result->goes_alone = true;
-            set_waiting(result, true);
         } else {
             (void)keep_or_lose(result, delivery->code, delivery->text);
         }
@@ -425,16 +418,10 @@ static int append(struct producer *producer, const struct job_result *result)
     int rv;
 
     accum_lock(accum);
-    if (result->goes_alone) {
-        (void)accum_flush(accum, &wake);
-    }
     if (result->is_withdrawn) {
         rv = accum_check_topic(accum, result->record.topic, &wake);
     } else {
         rv = accum_append(accum, &result->record, &wake);
-    }
-    if (result->goes_alone) {
-        (void)accum_flush(accum, &wake);
     }
     accum_unlock(accum);
     engine_wake_at(producer->engine, 0);

@@ -103,11 +103,18 @@ int main(int argc, char **argv)
     leave_report_open(transactional);
     must(cairn_producer_abort(transactional, WAIT_MS, &error));
     commit(6);
+    take(6); /* again */
     leave_report_open(transactional);
     must(cairn_producer_commit(transactional, WAIT_MS, &error));
     commit(7);
 
     take(7);
+    must(cairn_producer_begin(transactional, WAIT_MS, &error));
+    must(cairn_producer_abort(transactional, WAIT_MS, &error));
+    must(fail(transactional)); /* in place of the aborted results, so the record does not come again */
+    expect_committed(8);
+
+    take(8);
     leave_report_open(transactional);
     must(cairn_consumer_close(consumer));
     must(cairn_producer_commit(transactional, WAIT_MS, &error));

@@ -1,5 +1,5 @@
 /* The calls of transactions, one after the other, with what each must return.  transactions HOST:PORT TOPIC
- * The topic must be empty. In the end it has the values "kept 0" to "kept 2" for readers of committed records. */
+ * The topic must be empty. Its first committed records are then "kept 0" to "kept 2". */
 #include <cairn/cairn.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -66,7 +66,7 @@ static void commit_and_abort(void)
     begin(producer);
     expect("send", send_value(producer, "left open"), CAIRN_OK);
     expect("flush", cairn_producer_flush(producer, WAIT_MS, &error), CAIRN_OK);
-    expect("close", cairn_producer_close(producer, WAIT_MS), CAIRN_OK);
+    expect("close", cairn_producer_close(producer, WAIT_MS), CAIRN_ERR_TRANSACTION_STATE);
 }
 
 static void fencing(void)
@@ -136,6 +136,87 @@ static void read_back(void)
     cairn_consumer_close(consumer);
 }
 
+struct receipts {
+    int calls;
+    int64_t next; /* the offset that the next call must get */
+};
+
+static int write_receipt(void *arg, struct cairn_producer *producer, const struct cairn_records *records,
+                         const struct cairn_record *record, struct cairn_error *failure)
+{
+    struct receipts *r = arg;
+
+    (void)records;
+    (void)failure;
+    expect("the offset of the input", record->offset == r->next ? CAIRN_OK : CAIRN_ERR_INVALID, CAIRN_OK);
+    r->next++;
+    return ++r->calls == 3 ? CAIRN_ERR_IO : send_value(producer, "receipt");
+}
+
+static int64_t committed(struct cairn_consumer *consumer)
+{
+    int64_t offset = -1;
+    int rv = CAIRN_ERR_UNSTABLE_OFFSET;
+
+    while (rv == CAIRN_ERR_UNSTABLE_OFFSET) {
+        rv = cairn_consumer_committed(consumer, topic, 0, WAIT_MS, &offset, &error);
+    }
+    expect("committed offset", rv, CAIRN_OK);
+    return offset;
+}
+
+/* Writes five records in one batch with an invalid one. Returns the offset of the first. */
+static int64_t write_input(void)
+{
+    struct cairn_message message = {.topic = topic, .value = "order", .value_size = 5};
+    struct cairn_producer *producer = NULL;
+    int64_t offset;
+
+    expect("open", cairn_producer_open(client, NULL, &producer, &error), CAIRN_OK);
+    expect("confirmed", cairn_producer_send_confirmed(producer, &message, WAIT_MS, NULL, &offset, &error), CAIRN_OK);
+    for (int i = 0; i < 6; i++) {
+        message.timestamp_ms = i == 3 ? 4000000000000 : CAIRN_TIMESTAMP_NOW;
+        expect("send", cairn_producer_send(producer, &message, &error), CAIRN_OK);
+    }
+    expect("close", cairn_producer_close(producer, WAIT_MS), CAIRN_ERR_INVALID_TIMESTAMP);
+    return offset + 1;
+}
+
+static void input_comes_again(void)
+{
+    struct cairn_producer *producer = open_producer("fourth", "60000");
+    struct cairn_options *options = cairn_options_new();
+    struct cairn_consumer *consumer = NULL;
+    struct cairn_records *records;
+    struct cairn_record record;
+    int64_t first = write_input();
+    struct receipts receipts = {.next = first};
+
+    cairn_options_set(options, "group_id", "receipts");
+    cairn_options_set(options, "auto_commit", "false");
+    cairn_options_set(options, "max_poll_records", "1");
+    expect("open", cairn_consumer_open(client, options, &consumer, &error), CAIRN_OK);
+    cairn_options_free(options);
+    expect("assign", cairn_consumer_assign(consumer, topic, 0, first, &error), CAIRN_OK);
+
+    /* The offsets of an aborted transaction must be sent again, although they are the same. */
+    begin(producer);
+    expect("poll", cairn_consumer_poll(consumer, WAIT_MS, &records, &error), CAIRN_OK);
+    (void)cairn_records_next(records, &record);
+    expect("send offsets", cairn_producer_send_offsets(producer, consumer, WAIT_MS, &error), CAIRN_OK);
+    expect("abort", cairn_producer_abort(producer, WAIT_MS, &error), CAIRN_OK);
+    for (int round = 1; round <= 6; round++) {
+        int rv = cairn_producer_transform(producer, consumer, WAIT_MS, write_receipt, &receipts, &error);
+
+        expect("transform", rv, round == 3 ? CAIRN_ERR_IO : CAIRN_OK);
+        receipts.next -= round == 3;
+        expect("the commit", committed(consumer) == receipts.next ? CAIRN_OK : CAIRN_ERR_INVALID, CAIRN_OK);
+    }
+    expect("all five", receipts.next == first + 5 ? CAIRN_OK : CAIRN_ERR_INVALID, CAIRN_OK);
+    expect("close", cairn_producer_close(producer, WAIT_MS), CAIRN_OK);
+    cairn_consumer_close(consumer);
+}
+
 int main(int argc, char **argv)
 {
     if (argc != 3) {
@@ -147,6 +228,7 @@ int main(int argc, char **argv)
     fencing();
     failures();
     read_back();
+    input_comes_again();
     cairn_client_close(client);
     printf("all as it should be\n");
     return 0;

@@ -1,5 +1,8 @@
 /* A program that writes with the library: to partitions that it or the library chooses, with and without keys.
- * Sometimes it flushes. Sometimes it closes its producer with records under way and opens another one. */
+ * Sometimes it flushes. Sometimes it closes its producer with records under way and opens another one.
+ *
+ * It is careless. Its threads share the producer, and each trusts its own flush or confirmed send. It closes the
+ * producer after an error, and trusts the result of that. Only the oracle reads what the delivery callback says. */
 #include <assert.h>
 #include <inttypes.h>
 #include <stdio.h>
@@ -14,8 +17,25 @@
 #define KEYS 20
 #define SMALL_BUFFER_BYTES (64u << 10)
 #define BACKLOG_MAX 20 /* in batches; with more, slow links would need longer than a run */
+#define THREADS 3
+#define CONFIRMED_EVERY 7 /* records */
+
+/* What a thread must still be told. */
+enum debt {
+    DEBT_NONE,
+    DEBT_FLUSH, /* a record has failed, and a callback was told */
+    DEBT_CLOSE  /* a record has failed, and nobody was told */
+};
+
+struct confirmed_send {
+    struct confirmation confirmation;
+    struct real_producer *producer;
+    int status; /* as the callback had it */
+    int64_t offset;
+};
 
 struct sent_record {
+    struct confirmed_send *confirmed; /* NULL: its thread does not wait for it */
     uint64_t made_ns;     /* world's time */
     bool acked;           /* the library has the acknowledgement for the batch that begins here */
     struct uuid acked_by; /* ... in this topic; nil: not certain in which one */
@@ -39,6 +59,8 @@ struct real_producer {
     struct sent_topic topics[CLIENT_TOPICS_MAX];
     bool flushing;
     uint64_t flush_number;
+    unsigned flusher; /* the thread that flushes next */
+    enum debt debts[THREADS];
     uint64_t close_mean_ms; /* 0: it stays open */
     uint64_t close_ns;
     bool closing;
@@ -98,6 +120,31 @@ static void told_failed(struct real_producer *p, const struct batch *b, unsigned
     real_stream_failed(o, p->topics[topic].stream, seq, b->status);
 }
 
+static void note_debt(struct real_producer *p, const struct batch *b, const struct sent_record *record, int32_t index)
+{
+    uint32_t seq = (uint32_t)((uintptr_t)b->tags[index] - 1);
+    enum debt *debt = &p->debts[seq % THREADS];
+
+    if (record->confirmed != NULL) {
+        record->confirmed->status = b->status;
+        record->confirmed->offset = b->base_offset >= 0 ? b->base_offset + index : -1;
+    } else if (b->status != 0 && *debt != DEBT_CLOSE) {
+        *debt = p->lib->outcomes.has_callback ? DEBT_FLUSH : DEBT_CLOSE;
+    }
+}
+
+static void on_confirmed(struct confirmation *c)
+{
+    struct confirmed_send *send = container_of(c, struct confirmed_send, confirmation);
+
+    if (!send->producer->dead && (c->failure.code != send->status || c->offset != send->offset)) {
+        oracle_violation(send->producer->w->oracle,
+                         "real client: a confirmed send returned %s and offset %" PRId64 ", not %s and %" PRId64,
+                         err_name(c->failure.code), c->offset, err_name(send->status), send->offset);
+    }
+    free(send);
+}
+
 static void on_delivered(struct producer_host *host, struct batch *b)
 {
     struct real_producer *p = container_of(host, struct real_producer, host);
@@ -123,6 +170,7 @@ static void on_delivered(struct producer_host *host, struct batch *b)
     }
     for (int32_t i = 0; i < b->builder.count; i++) {
         uint32_t seq = (uint32_t)((uintptr_t)b->tags[i] - 1);
+        note_debt(p, b, &t->records[seq], i);
         if (b->status == ERR_UNKNOWN_OUTCOME) {
             real_stream_unknown(o, t->stream, seq);
         } else if (b->status != 0) {
@@ -178,6 +226,8 @@ static void open_producer(struct real_producer *p)
     assert(rv == 0);
     (void)rv;
     p->flushing = false;
+    p->lib->outcomes.has_callback = config.accum.in_flight_max % 2 == 0;
+    memset(p->debts, 0, sizeof p->debts);
     p->close_ns = env_now_ns(p->env) + real_draw(p->env, 1, 2 * p->close_mean_ms + 1) * SIM_MS;
     for (unsigned t = 0; t < p->w->n_topics; t++) {
         p->topics[t].stream = real_stream_new(p->w->oracle, t, p->w->churn && t == p->w->n_topics - 1);
@@ -189,6 +239,32 @@ static bool has_backlog(const struct accum *a)
     return !list_empty(&a->all) && a->number_next - list_entry(a->all.next, struct batch, all_link)->number >= BACKLOG_MAX;
 }
 
+/* Sends @r as the thread whose turn it is. *confirmed is set if that thread waits for the result. */
+static int send_as_thread(struct real_producer *p, struct accum_record *r, uint32_t seq,
+                          struct confirmed_send **confirmed)
+{
+    bool wake = false;
+
+    r->owner = 1 + seq % THREADS;
+    if (seq % CONFIRMED_EVERY != 0) {
+        return accum_append(&p->lib->accum, r, &wake);
+    }
+    struct confirmed_send *send = malloc(sizeof *send);
+    assert(send != NULL);
+    *send = (struct confirmed_send){.confirmation.done = on_confirmed, .producer = p, .status = -1};
+    int rv = outcomes_await(&p->lib->outcomes, &send->confirmation);
+    assert(rv == 0);
+    r->owner = send->confirmation.owner;
+    rv = accum_append(&p->lib->accum, r, &wake);
+    if (rv != 0) {
+        outcomes_abandon(&p->lib->outcomes, &send->confirmation);
+        free(send);
+        return rv;
+    }
+    *confirmed = send;
+    return 0;
+}
+
 /* False: not now. */
 static bool send_one(struct real_producer *p, unsigned topic)
 {
@@ -198,8 +274,8 @@ static bool send_one(struct real_producer *p, unsigned topic)
     uint32_t key = (uint32_t)real_draw(p->env, 0, KEYS - 1);
     uint64_t way = real_draw(p->env, 0, 3);
     struct accum_record r = {.partition = -1, .key_length = -1, .timestamp_ms = env_wall_ms(p->env)};
+    struct confirmed_send *confirmed = NULL;
     char name[16];
-    bool wake = false;
     int rv;
 
     if (has_backlog(&p->lib->accum)) {
@@ -217,7 +293,7 @@ static bool send_one(struct real_producer *p, unsigned topic)
         r.key = &key;
         r.key_length = sizeof key;
     }
-    rv = accum_append(&p->lib->accum, &r, &wake);
+    rv = send_as_thread(p, &r, seq, &confirmed);
     if (rv == ERR_BUFFER_FULL) {
         oracle_counts(o)->real_full++;
         return false;
@@ -234,8 +310,23 @@ static bool send_one(struct real_producer *p, unsigned topic)
         t->records = realloc(t->records, t->capacity * sizeof *t->records);
         assert(t->records != NULL);
     }
-    t->records[seq] = (struct sent_record){.made_ns = sim_world_now(p->w->world)};
+    t->records[seq] = (struct sent_record){.confirmed = confirmed, .made_ns = sim_world_now(p->w->world)};
     return true;
+}
+
+static void flush_returns(struct real_producer *p)
+{
+    unsigned thread = p->flusher++ % THREADS;
+    int rv = outcomes_take(&p->lib->outcomes, 1 + thread).code;
+
+    if ((rv != 0) != (p->debts[thread] != DEBT_NONE)) {
+        oracle_violation(p->w->oracle, "real client: the flush of thread %u returned %s, and %s of its records failed",
+                         thread, err_name(rv), rv != 0 ? "none" : "one");
+    }
+    p->debts[thread] = DEBT_NONE;
+    if (rv != 0) {
+        p->close_ns = 0;
+    }
 }
 
 static void flush(struct real_producer *p)
@@ -250,6 +341,7 @@ static void flush(struct real_producer *p)
         p->flushing = false;
         p->lib->accum.flushing--;
         oracle_counts(p->w->oracle)->real_flushes++;
+        flush_returns(p);
     }
 }
 
@@ -260,7 +352,16 @@ static void reopen(struct real_producer *p)
     oracle_counts(p->w->oracle)->real_retries += p->lib->counts.batches_retried;
     oracle_trace(p->w->oracle, "real client: closes a producer");
     p->closing = true;
-    producer_close(p->lib);
+    p->lib->outcomes.has_callback = false;
+    int rv = producer_close(p->lib);
+    bool is_untold = false;
+    for (unsigned thread = 0; thread < THREADS; thread++) {
+        is_untold = is_untold || p->debts[thread] == DEBT_CLOSE;
+    }
+    if ((rv != 0) != is_untold) {
+        oracle_violation(p->w->oracle, "real client: the close returned %s, and %s failure was left to tell",
+                         err_name(rv), is_untold ? "a" : "no");
+    }
     p->closing = false;
     p->id = -1;
     open_producer(p);

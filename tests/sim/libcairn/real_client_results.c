@@ -32,6 +32,7 @@ void real_results_open(struct real_results *r, struct real_driver *driver, struc
 
     *r = (struct real_results){.host = {.now_ns = now_ns, .delivered = delivered}, .driver = driver, .queue = queue};
     producer_config_init(&config);
+    config.accum.delivery_timeout_ms = WORKER_DELIVERY_TIMEOUT_MS;
     int rv = producer_new(&driver->engine, &r->host, &config, &r->producer);
     assert(rv == 0);
     r->producer->next_epoch_wanted = false;

@@ -56,7 +56,8 @@ static void a_closing_producer_takes_no_records(void **state)
     assert_int_equal(cairn_producer_flush(a.producer, 10000, NULL), 0);
     set_deaf(&s, true);
     assert_int_equal(cairn_producer_send(a.producer, &message, NULL), 0);
-    assert_int_equal(cairn_producer_close(a.producer, 0), 0);
+    int rv = cairn_producer_close(a.producer, 0);
+    assert_int_equal(rv, a.code);
     assert_int_equal(a.told, 2);
     assert_int_not_equal(a.code, CAIRN_OK);
     assert_int_equal(a.rv, CAIRN_ERR_INVALID);
@@ -99,7 +100,7 @@ static void a_late_callback_gets_all_tags(void **state)
         }
         assert_int_equal(cairn_producer_send(producer, &message, NULL), 0);
     }
-    assert_int_equal(cairn_producer_close(producer, 0), 0);
+    assert_int_not_equal(cairn_producer_close(producer, 0), 0);
     assert_int_equal(next, 1000);
     assert_int_equal(cairn_client_close(client), 0);
     server_stop(&s);

@@ -87,6 +87,14 @@ static size_t read_some(struct cairn_consumer *consumer, size_t max)
     return n;
 }
 
+static void close_after_work(struct cairn_consumer *consumer)
+{
+    struct cairn_records *records;
+
+    assert_int_equal(cairn_consumer_poll(consumer, 0, &records, NULL), 0); /* it confirms the last records */
+    cairn_consumer_close(consumer);
+}
+
 static void what_is_read_is_committed_and_the_next_member_goes_on(void **state)
 {
     struct fixture f;
@@ -96,12 +104,12 @@ static void what_is_read_is_committed_and_the_next_member_goes_on(void **state)
     consumer = consumer_with(&f, NULL);
     subscribe(consumer);
     assert_int_equal(read_some(consumer, 250), 250);
-    cairn_consumer_close(consumer);
+    close_after_work(consumer);
     assert_int_equal(committed(&f, 0) + committed(&f, 1) + committed(&f, 2), 250);
     consumer = consumer_with(&f, NULL);
     subscribe(consumer);
     assert_int_equal(read_some(consumer, 50), 50);
-    cairn_consumer_close(consumer);
+    close_after_work(consumer);
     assert_int_equal(committed(&f, 0) + committed(&f, 1) + committed(&f, 2), 300);
     close_all(&f);
 }
@@ -129,8 +137,8 @@ static void automatic_commits_wait_for_the_next_poll(void **state)
         nanosleep(&pause, NULL);
     }
     assert_int_equal(committed(&f, 0), 7);
-    cairn_consumer_close(consumer); /* says that the eighth record is processed, too */
-    assert_int_equal(committed(&f, 0), 8);
+    cairn_consumer_close(consumer); /* the eighth record may have failed */
+    assert_int_equal(committed(&f, 0), 7);
     close_all(&f);
 }
 
@@ -190,6 +198,7 @@ static void callbacks_may_seek_and_commit(void **state)
     assert_int_equal(count, 2);
     assert_int_equal(cairn_consumer_unassign(consumer, WORLD_TOPIC, 0), CAIRN_ERR_INVALID); /* nobody would read it */
     assert_true(committed(&f, 0) < 0);
+    assert_int_equal(cairn_consumer_poll(consumer, 0, &(struct cairn_records *){NULL}, NULL), 0);
     assert_int_equal(cairn_consumer_unsubscribe(consumer), 0);
     assert_int_equal(told.revoked, 1);
     assert_int_equal(told.commit, 0);
@@ -430,7 +439,7 @@ static void administrators_see_groups(void **state)
     assert_string_equal(d->members[0].partitions[1].topic, WORLD_TOPIC);
     cairn_group_description_free(d);
     assert_int_equal(cairn_admin_delete_group(f.client, GROUP, 5000, &error), CAIRN_ERR_NON_EMPTY_GROUP);
-    cairn_consumer_close(consumer);
+    close_after_work(consumer);
     assert_int_equal(cairn_admin_group_offsets(f.client, GROUP, 5000, &offsets, &error), 0);
     assert_int_equal(offsets->count, 2);
     assert_int_equal(offsets->partitions[1].offset, 10);

@@ -175,6 +175,7 @@ static void a_producer_follows_the_topic_that_has_the_name(void **state)
     assert_int_equal(producer_new(&w.engine, &host.host, &config, &a.producer), 0);
     assert_true(world_run(&w, 1000, attempt, &a));
     topic = meta_topic_acquire(&w.engine, WORLD_TOPIC);
+    (void)world_run(&w, 1000, NULL, NULL); /* the record is written */
 
     world_renew_topic(&w); /* with fewer partitions */
     w.partition_count = 1;
@@ -195,6 +196,49 @@ static void a_producer_follows_the_topic_that_has_the_name(void **state)
     meta_topic_release(&w.engine, topic);
     producer_close(a.producer);
     world_close(&w);
+}
+
+static bool has_partitions(void *topic)
+{
+    return ((struct meta_topic *)topic)->partition_count > 0;
+}
+
+/* The bootstrap addresses of the world are those of the nodes 1 and 2. */
+static void a_dead_bootstrap_address_does_not_delay_the_start(void **state)
+{
+    for (uint64_t seed = 0; seed < 16; seed++) {
+        bool hangs = seed % 2 == 0;
+        struct world w;
+
+        world_init(&w, 1, seed);
+        w.node_deaf[2] = hangs;
+        w.node_down[2] = !hangs;
+        uint64_t begin_ns = w.now_ns;
+        struct meta_topic *topic = meta_topic_acquire(&w.engine, WORLD_TOPIC);
+        assert_true(world_run(&w, 1000, has_partitions, topic));
+        assert_in_range(w.now_ns - begin_ns, 0, ((hangs ? BOOTSTRAP_GREETING_WAIT_MS : 0) + 5) * NS_PER_MS);
+        meta_topic_release(&w.engine, topic);
+        world_close(&w);
+    }
+}
+
+static void no_call_goes_to_either_of_two_clusters(void **state)
+{
+    for (uint64_t seed = 0; seed < 16; seed++) {
+        struct world w;
+
+        world_init(&w, 1, seed);
+        w.node_foreign[2] = true;
+        w.node_down[1] = w.node_down[2] = seed % 2 == 0; /* both may start after the client */
+        struct meta_topic *topic = meta_topic_acquire(&w.engine, WORLD_TOPIC);
+        (void)world_run(&w, 500, NULL, NULL);
+        w.node_down[1] = w.node_down[2] = false;
+        assert_false(world_run(&w, 5000, has_partitions, topic));
+        assert_int_equal(topic->error, ERR_CLUSTER_MISMATCH);
+        assert_int_equal(w.metadata_requests, 0);
+        meta_topic_release(&w.engine, topic);
+        world_close(&w);
+    }
 }
 
 static void note_status(struct engine_call *call, int status, const struct frame *frame)
@@ -359,6 +403,8 @@ static void responses_on_a_dropped_connection_are_discarded(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_dead_bootstrap_address_does_not_delay_the_start),
+        cmocka_unit_test(no_call_goes_to_either_of_two_clusters),
         cmocka_unit_test(many_topics_are_asked_about_in_portions),
         cmocka_unit_test(portions_shrink_when_a_node_takes_less),
         cmocka_unit_test(the_first_send_to_a_topic_asks_about_that_one),

@@ -15,6 +15,7 @@ struct fate {
     int status; /* PENDING until the callback */
     int64_t offset;
     uint32_t partition;
+    bool is_invalid;
 };
 
 struct load {
@@ -24,6 +25,7 @@ struct load {
     struct fate fates[RECORDS_MAX];
     size_t sent;
     size_t told;
+    unsigned invalid_percent;               /* of the records that are sent */
     size_t counts[3];                       /* acknowledged, unknown, failed */
     size_t told_last[WORLD_PARTITIONS_MAX]; /* the last tag + 1 in a callback, to check their order */
 };
@@ -68,19 +70,20 @@ static int load_send(struct load *l, uint32_t partition, bool *wake)
 {
     char value[32];
     int n = snprintf(value, sizeof value, "%zu", l->sent);
+    bool is_invalid = l->invalid_percent > 0 && rng_below(&l->w->rng, 100) < l->invalid_percent;
     struct accum_record r = {.topic = WORLD_TOPIC,
                              .partition = (int32_t)partition,
                              .key_length = -1,
                              .value = value,
                              .value_length = n,
-                             .timestamp_ms = 1,
+                             .timestamp_ms = is_invalid ? WORLD_INVALID_TIMESTAMP : 1,
                              .tag = (void *)(uintptr_t)l->sent};
     int rv;
 
     assert_true(l->sent < RECORDS_MAX);
     rv = accum_append(&l->p->accum, &r, wake);
     if (rv == 0) {
-        l->fates[l->sent] = (struct fate){.status = PENDING, .partition = partition};
+        l->fates[l->sent] = (struct fate){.status = PENDING, .partition = partition, .is_invalid = is_invalid};
         l->sent++;
     }
     return rv;
@@ -236,7 +239,7 @@ static void a_refused_batch_fails_and_those_behind_it_do_not(void **state)
     l = load_new(&w, &config);
     load_first(l);
     assert_true(world_run(&w, 1000, load_done, l));
-    w.force_produce_error = ERR_INVALID_RECORD;
+    w.force_produce_error = ERR_READ_ONLY; /* which concerns all of its records */
     w.force_produce_count = 1;
     load_run(l, 1000, 200);
     assert_true(world_run(&w, 3000, load_done, l));
@@ -883,9 +886,92 @@ static void batches_grow_while_many_are_under_way(void **state)
     accum_close(&a);
 }
 
+/* With faults, the outcome of any record may be unknown, but no valid one is refused. */
+static void invalid_records_fail_alone(void **state)
+{
+    static const unsigned percents[] = {1, 10, 50, 100};
+
+    for (uint64_t seed = 0; seed < 64; seed++) {
+        bool has_faults = (seed & 16) != 0;
+        struct producer_config config;
+        struct world w;
+
+        producer_config_init(&config);
+        config.codec = (seed & 8) != 0 ? CODEC_ZSTD : CODEC_NONE;
+        world_init(&w, 2, seed);
+        w.names_invalid = (seed & 4) != 0;
+        struct load *l = load_new(&w, &config);
+        load_first(l);
+        if (has_faults) {
+            w.faults = (struct world_faults){.cut = 5, .unknown = 10, .late_apply = 5, .refuse = 20, .move_leader = 5};
+        }
+        l->invalid_percent = percents[seed % 4];
+        load_run(l, 600, 100);
+        assert_true(world_run(&w, 200000, load_done, l));
+        for (size_t i = 0; i < l->sent; i++) {
+            if (!has_faults || l->fates[i].status != ERR_UNKNOWN_OUTCOME) {
+                assert_int_equal(l->fates[i].status, l->fates[i].is_invalid ? ERR_INVALID_TIMESTAMP : 0);
+            }
+        }
+        load_check(l);
+        assert_int_equal(l->p->accum.used_bytes, 0);
+        load_free(l);
+        world_close(&w);
+    }
+}
+
+static void batches_respect_the_limit_of_their_topic(void **state)
+{
+    for (int hides_limit = 0; hides_limit < 2; hides_limit++) {
+        struct producer_config config;
+        struct world w;
+
+        producer_config_init(&config);
+        world_init(&w, 1, 1);
+        w.batch_max_bytes = 700;
+        w.hides_limit = hides_limit;
+        struct load *l = load_new(&w, &config);
+        load_first(l);
+        load_run(l, 3000, 1000);
+        assert_true(world_run(&w, 10000, load_done, l));
+        assert_int_equal(l->counts[0], l->sent);
+        assert_int_equal(w.refused_batches > 0, hides_limit);
+        load_check(l);
+        load_free(l);
+        world_close(&w);
+    }
+}
+
+static void records_outlast_an_outage_of_almost_five_minutes(void **state)
+{
+    struct producer_config config;
+    struct world w;
+
+    producer_config_init(&config);
+    world_init(&w, 3, 1);
+    struct load *l = load_new(&w, &config);
+    load_first(l);
+    for (uint32_t node = 1; node <= WORLD_NODES; node++) {
+        world_set_down(&w, node, true);
+    }
+    load_run(l, 100, 100);
+    (void)world_run(&w, 295000, NULL, NULL);
+    for (uint32_t node = 1; node <= WORLD_NODES; node++) {
+        world_set_down(&w, node, false);
+    }
+    assert_true(world_run(&w, 5000, load_done, l));
+    assert_int_equal(l->counts[0], l->sent);
+    load_check(l);
+    load_free(l);
+    world_close(&w);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(invalid_records_fail_alone),
+        cmocka_unit_test(batches_respect_the_limit_of_their_topic),
+        cmocka_unit_test(records_outlast_an_outage_of_almost_five_minutes),
         cmocka_unit_test(batches_grow_while_many_are_under_way),
         cmocka_unit_test(only_batches_at_nodes_that_answer_fill_the_window),
         cmocka_unit_test(calm_cluster_acknowledges_everything_in_order),

@@ -323,6 +323,7 @@ static void topic_fill(struct world *w, Cairn__Native__TopicInfo *t, Cairn__Nati
     t->topic_id.len = 16;
     t->replication = 3;
     t->replaced_index = w->replaced_index;
+    t->batch_max_bytes = w->hides_limit ? 0 : w->batch_max_bytes;
     for (uint32_t i = 0; i < w->partition_count; i++) {
         cairn__native__partition_info__init(&parts[i]);
         parts[i].partition = i;
@@ -441,6 +442,9 @@ static void serve_hello(struct world *w, struct world_link *l, const struct fram
     Cairn__Native__HelloResponse m = CAIRN__NATIVE__HELLO_RESPONSE__INIT;
 
     m.cluster_id.data = (uint8_t *)(uintptr_t)(w->node_unformed[l->node] ? nil : cluster_id);
+    if (w->node_foreign[l->node]) {
+        m.cluster_id.data = (uint8_t *)(uintptr_t)"another cluster";
+    }
     m.cluster_id.len = 16;
     m.node = l->node;
     m.node_version = (char *)(uintptr_t)world_node_release;
@@ -579,6 +583,25 @@ static int batch_apply(struct world *w, struct world_partition *p, const uint8_t
     return rv;
 }
 
+/* Returns how many invalid records it has written to @named. */
+static size_t find_invalid(const uint8_t *bytes, size_t size, uint32_t named[WORLD_NAMED_MAX])
+{
+    struct codec_scratch scratch;
+    struct record_iter records;
+    struct record record;
+    size_t n = 0;
+
+    codec_scratch_init(&scratch, 0);
+    int rv = record_iter_init(&records, bytes, size, &scratch);
+    while (rv == 0 && n < WORLD_NAMED_MAX && record_iter_next(&records, &record)) {
+        if (record.timestamp == WORLD_INVALID_TIMESTAMP) {
+            named[n++] = (uint32_t)record.offset;
+        }
+    }
+    codec_scratch_close(&scratch);
+    return n;
+}
+
 static void result_init(struct world *w, Cairn__Native__ProducePartitionResult *r, uint32_t partition, int err)
 {
     struct world_partition *p = &w->partitions[partition];
@@ -602,6 +625,7 @@ static bool produce_one(struct world *w, struct world_link *l, uint32_t partitio
 {
     struct world_partition *p = &w->partitions[partition];
     int64_t offset = -1;
+    size_t n_invalid = find_invalid(bytes, size, w->named[partition]);
     int rv = 0;
 
     w->produce_partitions++;
@@ -621,6 +645,9 @@ static bool produce_one(struct world *w, struct world_link *l, uint32_t partitio
         rv = ERR_NOT_LEADER;
     } else if (chance(w, w->faults.refuse)) {
         rv = chance(w, 500) ? ERR_BUSY : ERR_LEADER_NOT_READY;
+    } else if (n_invalid > 0 || (w->batch_max_bytes != 0 && size > w->batch_max_bytes)) {
+        rv = n_invalid > 0 ? ERR_INVALID_TIMESTAMP : ERR_BATCH_TOO_BIG;
+        w->refused_batches++;
     } else if (chance(w, w->faults.invalid)) {
         rv = ERR_INVALID_RECORD;
     } else if (!late && chance(w, w->faults.late_apply)) {
@@ -635,6 +662,10 @@ static bool produce_one(struct world *w, struct world_link *l, uint32_t partitio
         rv = batch_apply(w, p, bytes, size, &offset);
     }
     result_init(w, r, partition, rv);
+    if (rv == ERR_INVALID_TIMESTAMP && w->names_invalid) {
+        r->invalid_records = w->named[partition];
+        r->n_invalid_records = n_invalid;
+    }
     if (rv == 0) {
         r->base_offset = offset;
     }

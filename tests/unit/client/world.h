@@ -18,6 +18,8 @@
 #define WORLD_PRODUCERS_MAX 64
 #define WORLD_PAYLOAD_MAX (8u << 20)
 #define WORLD_TOPIC "orders"
+#define WORLD_INVALID_TIMESTAMP 13 /* a batch with such a record is refused */
+#define WORLD_NAMED_MAX 4          /* invalid records that an answer can name */
 
 struct world_batch {
     uint8_t *bytes;
@@ -88,6 +90,12 @@ struct world {
     bool node_mute[WORLD_NODES + 1];     /* carries out everything, but answers nothing */
     bool node_unformed[WORLD_NODES + 1]; /* does not know the id of its cluster yet */
     bool node_sick[WORLD_NODES + 1];     /* says so in its greeting */
+    bool node_foreign[WORLD_NODES + 1];  /* greets with the id of another cluster */
+    bool names_invalid;                  /* false: refusals name no records, as with older nodes */
+    uint32_t named[WORLD_PARTITIONS_MAX][WORLD_NAMED_MAX]; /* room for these numbers */
+    uint32_t batch_max_bytes;                              /* of the topic; 0: no limit */
+    bool hides_limit;                                      /* the metadata lacks it, as with older nodes */
+    uint64_t refused_batches;                              /* for their size or their records */
     bool topic_missing;
     uint8_t topic_id[16];
     uint64_t topic_group;              /* of partition 0 */
