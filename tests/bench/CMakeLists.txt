@@ -25,6 +25,7 @@ find_package(PkgConfig REQUIRED)
 pkg_check_modules(RDKAFKA IMPORTED_TARGET rdkafka)
 if(RDKAFKA_FOUND)
     cairn_bench(rdkafka_bench LIBS PkgConfig::RDKAFKA)
+    cairn_bench(confirmed_send LIBS cairn_shared PkgConfig::RDKAFKA pthread)
     cairn_bench(client_cpu LIBS cairn_shared PkgConfig::RDKAFKA)
 endif()
 
