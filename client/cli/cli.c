@@ -164,7 +164,7 @@ void cli_producer_options(const struct cli *cli, struct cairn_options *options)
 {
     cli_option_set(options, "max_block_ms", cli->timeout_ms);
     (void)cairn_options_set(options, "delivery_timeout_ms", "30s");
-    (void)cairn_options_set(options, "choose_partitions", "true"); /* only where the user names one */
+    (void)cairn_options_set(options, "choose_partitions", "true"); /* no command leaves one unset */
 }
 
 void cli_option_set(struct cairn_options *options, const char *name, unsigned long long value)

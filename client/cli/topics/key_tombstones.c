@@ -76,9 +76,12 @@ static int send_tombstone(struct writer *w, struct cairn_producer *producer, voi
 
 static int send_tombstones(struct writer *w, struct cairn_error *error)
 {
+    struct cairn_options *options = cairn_options_new();
     struct cairn_producer *producer = NULL;
-    int rv = cairn_producer_open(w->cli->client, NULL, &producer, error);
 
+    cli_producer_options(w->cli, options);
+    int rv = cairn_producer_open(w->cli->client, options, &producer, error);
+    cairn_options_free(options);
     for (void *at = json_object_iter(w->values); at != NULL && rv == 0; at = json_object_iter_next(w->values, at)) {
         rv = send_tombstone(w, producer, at, error);
     }
