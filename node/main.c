@@ -38,6 +38,7 @@
 #include "node/system_disk.h"
 #include "proto/auth/oidc.h"
 #include "proto/base/address.h"
+#include "proto/base/url_secrets.h"
 #include "proto/bucket/key_text.h"
 #include "proto/record/codec.h"
 #include "raft/core/core.h"
@@ -94,6 +95,7 @@ static int complain(const char *text, int status)
 
     snprintf(shown, sizeof shown, "%s", text);
     key_text_hide(shown);
+    url_secrets_hide(shown, strlen(shown));
     fprintf(stderr, "cairnd: %s\n", shown);
     return status;
 }

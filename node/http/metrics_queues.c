@@ -1,5 +1,4 @@
 /* The queues that this node leads. */
-#include <ctype.h>
 #include <stdio.h>
 
 #include "node/http/metrics.h"
@@ -26,7 +25,7 @@ static const struct metrics_row rows[] = {
 struct labels {
     struct metrics_label all[5];
     char partition[12];
-    char key[256];
+    char key[24];
 };
 
 static void label(struct labels *l, const Cairn__Native__QueueStatus *q)
@@ -41,21 +40,10 @@ static void label(struct labels *l, const Cairn__Native__QueueStatus *q)
     l->all[4] = (struct metrics_label){"key", l->key};
 }
 
-/* As in a URL. Long keys are cut, so "@OFFSET" tells them apart. An empty key has only that, and no other key may look
- * like it. */
+/* Those who read metrics may not read records, so the offset of a record stands for its key. */
 static void label_key(struct labels *l, const Cairn__Native__QueueKey *key)
 {
-    char *end = l->key;
-
-    *end = '\0';
-    for (size_t i = 0; i < key->key.len && i < QUEUE_BLAMED_BYTES; i++) {
-        uint8_t c = key->key.data[i];
-        bool like_offset = i == 0 && c == '@' && key->key.len > 1 && isdigit(key->key.data[1]);
-        end += snprintf(end, 4, c < ' ' || c > '~' || c == '%' || like_offset ? "%%%02X" : "%c", c);
-    }
-    if (key->key.len == 0 || key->key.len >= QUEUE_BLAMED_BYTES) {
-        snprintf(end, 24, "@%lld", (long long)key->offset);
-    }
+    snprintf(l->key, sizeof l->key, "@%lld", (long long)key->offset);
 }
 
 void metrics_queues(struct metrics *m, Cairn__Native__QueueStatus **queues, size_t n)
@@ -70,7 +58,8 @@ void metrics_queues(struct metrics *m, Cairn__Native__QueueStatus **queues, size
         }
     }
     metrics_family(&m->text, "cairn_queue_key_records", METRICS_GAUGE,
-                   "While a queue is full: the unfinished records of the three keys that have most.");
+                   "While a queue is full: the unfinished records of the three keys that have most. The label is "
+                   "@OFFSET of a record with the key.");
     for (size_t i = 0; i < n; i++) {
         for (size_t k = 0; queues[i]->full && k < queues[i]->n_keys; k++) {
             label(&l, queues[i]);

@@ -79,6 +79,12 @@ static void print_name(struct account *a, const ProtobufCFieldDescriptor *f, lon
     }
 }
 
+/* Dead letters are selected by a part of their header failure_reason. */
+static bool quotes_records(const struct account *a, const ProtobufCFieldDescriptor *f)
+{
+    return strcmp(a->message, "DeadLettersRequest") == 0 && strcmp(f->name, "reason") == 0;
+}
+
 /* Of bytes, only the ids of topics are printed, because all secrets are bytes or in a MirrorSecrets. Empty values are
  * left out. */
 static void print(struct account *a, const ProtobufCFieldDescriptor *f, const void *value)
@@ -92,7 +98,9 @@ static void print(struct account *a, const ProtobufCFieldDescriptor *f, const vo
         print_message(a, f->name, *(ProtobufCMessage *const *)value);
         break;
     case PROTOBUF_C_TYPE_STRING:
-        if (**(char *const *)value != '\0') {
+        if (**(char *const *)value != '\0' && quotes_records(a, f)) {
+            fprintf(a->out, " %s=(hidden)", f->name);
+        } else if (**(char *const *)value != '\0') {
             fprintf(a->out, " %s=%.256s", f->name, *(char *const *)value);
         }
         break;

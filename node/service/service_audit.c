@@ -8,6 +8,7 @@
 
 #include "node/service/service_guard.h"
 #include "proto/auth/host.h"
+#include "proto/base/url_secrets.h"
 #include "proto/bucket/key_text.h"
 
 /* All that makes two events equal. Unused bytes are zero. */
@@ -93,14 +94,21 @@ static void write_event(struct service *s, const struct event *e, uint64_t count
     }
 }
 
-/* People paste Azure's SAS URLs as the address of a bucket. That is refused, but the request is audited. */
-static void hide_signatures(char *text)
+/* Kafka's tools send passwords as configs, such as sasl.jaas.config. Cairn has no such config, but audits the refusal.
+ * Both protocols print a config as "{ name=NAME ... value=VALUE }". */
+static void hide_secret_configs(char *detail)
 {
-    for (char *url = strstr(text, "://"); url != NULL; url = strstr(url + 1, "://")) {
-        char *signature = memmem(url, strcspn(url, " "), "sig=", strlen("sig="));
-        if (signature != NULL) {
-            signature += strlen("sig=");
-            memset(signature, '*', strcspn(signature, "& "));
+    static const char *const words[] = {"password", "secret", "jaas", "credential", "token", "ssl.key"};
+
+    for (char *value = strstr(detail, " value="); value != NULL; value = strstr(value + 1, " value=")) {
+        const char *name = memrchr(detail, '{', (size_t)(value - detail));
+        char *text = value + strlen(" value=");
+        const char *end = strstr(text, " }");
+
+        for (size_t i = 0; name != NULL && i < sizeof words / sizeof words[0]; i++) {
+            if (memmem(name, (size_t)(value - name), words[i], strlen(words[i])) != NULL) {
+                memset(text, '*', end != NULL ? (size_t)(end - text) : strlen(text));
+            }
         }
     }
 }
@@ -109,20 +117,17 @@ void service_audit(struct service *s, const struct service_context *ctx, const c
                    bool effective)
 {
     const char *outcome = error != NULL ? error : effective ? "done" : "unchanged";
-    bool has_key = error != NULL && key_text_has_key(detail); /* what was accepted is a name, and stays readable */
-    char *hidden = NULL;
+    char *hidden = strdup(detail);
     struct event e;
 
-    if (has_key || strstr(detail, "sig=") != NULL) {
-        hidden = strdup(detail);
-        detail = hidden != NULL ? hidden : "";
-    }
     if (hidden != NULL) {
-        hide_signatures(hidden);
+        url_secrets_hide(hidden, strlen(hidden));
     }
-    if (hidden != NULL && has_key) {
+    if (hidden != NULL && error != NULL) { /* what was accepted is no secret, and stays readable */
         key_text_hide(hidden);
+        hide_secret_configs(hidden);
     }
+    detail = hidden != NULL ? hidden : "";
     if (!effective || (ctx->call->flags & SERVICE_COUNTED) != 0) {
         audit_repeated(s, ctx, ctx->who->principal, outcome, detail);
     } else {

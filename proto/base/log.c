@@ -9,6 +9,7 @@
 
 #include "proto/base/log_level.h"
 #include "proto/base/log_stamp.h"
+#include "proto/base/url_secrets.h"
 #include "proto/base/utf8.h"
 
 #define LOG_LINE_SIZE 1024 /* bytes with the NUL; longer lines are cut */
@@ -88,6 +89,7 @@ void log_event(struct logger *logger, enum log_level level, const char *event, c
         }
     }
     line[length] = '\0';
+    url_secrets_hide(line, length);
     logger->write(logger, level, line, length);
 }
 

@@ -12,6 +12,7 @@
 #include "client/cli/commands/commands.h"
 #include "client/cli/mirror/replay.h"
 #include "client/cli/output/output.h"
+#include "client/cli/output/private_file.h"
 #include "client/cli/parser/times.h"
 #include "client/cli/records/coded.h"
 #include "client/cli/records/lines.h"
@@ -571,7 +572,7 @@ static int produce_open(struct produce *p, const struct command *command)
         cli_option_set(options, "delivery_timeout_ms", p->delivery_timeout_ms);
     }
     if (rv == EXIT_OK && p->args->ack_log != NULL) {
-        p->ack_log = fopen(p->args->ack_log, "we");
+        p->ack_log = private_file_replace(p->args->ack_log);
         if (p->ack_log == NULL) {
             rv = cli_usage(command, "--ack-log %s: %s", p->args->ack_log, strerror(errno));
         }

@@ -10,6 +10,7 @@
 #include "client/cli/cluster/planning.h"
 #include "client/cli/cluster/throttle.h"
 #include "client/cli/commands/commands.h"
+#include "client/cli/output/private_file.h"
 #include "proto/api/change_review.h"
 #include "proto/plan/plan.h"
 #include "proto/plan/plan_explain.h"
@@ -231,6 +232,17 @@ static const struct arg plan_table[] = {
     {0},
 };
 
+static bool save_plan(const json_t *document, const char *path)
+{
+    FILE *out = private_file_replace(path);
+
+    if (out == NULL) {
+        return false;
+    }
+    bool written = json_dumpf(document, out, JSON_INDENT(2)) == 0;
+    return fclose(out) == 0 && written;
+}
+
 static int run_plan(struct cli *cli, const struct command *command, int argc, char **argv)
 {
     struct rebalance_args a = {.max_copy = NO_COPY_LIMIT};
@@ -244,7 +256,7 @@ static int run_plan(struct cli *cli, const struct command *command, int argc, ch
         json_print(json_incref(document));
         warnings_print(json_object_get(document, "warnings"));
         rv = cli->json ? EXIT_OK : planning_check_fit(document, true);
-    } else if (a.file != NULL && json_dump_file(document, a.file, JSON_INDENT(2)) != 0) {
+    } else if (a.file != NULL && !save_plan(document, a.file)) {
         fprintf(stderr, "cairn: %s cannot be written: %s\n", a.file, strerror(errno));
         rv = EXIT_FAILED;
     } else if (cli->json) {

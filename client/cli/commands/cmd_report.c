@@ -1,5 +1,6 @@
 /* cairn cluster report: one archive with the state, metrics and logs of all nodes. */
 #include <errno.h>
+#include <fcntl.h>
 #include <stdlib.h>
 #include <string.h>
 #include <time.h>
@@ -7,7 +8,9 @@
 
 #include "client/cli/cluster/survey.h"
 #include "client/cli/commands/commands.h"
+#include "client/cli/output/private_file.h"
 #include "proto/api/message_json.h"
+#include "proto/base/url_secrets.h"
 #include "proto/native/operate.pb-c.h"
 
 #define BLOCK 512            /* of a tar file */
@@ -38,6 +41,20 @@ static void put(struct report *r, const void *bytes, size_t size)
     r->failed |= size > 0 && gzfwrite(bytes, size, 1, r->archive) != 1;
 }
 
+/* A log or a config may be from a release that did not hide or refuse the secrets in URLs. */
+static void put_without_secrets(struct report *r, const void *bytes, size_t size)
+{
+    char *copy = malloc(size + 1);
+
+    if (copy == NULL) {
+        r->failed = true;
+    } else if (size > 0) {
+        url_secrets_hide(memcpy(copy, bytes, size), size);
+        put(r, copy, size);
+    }
+    free(copy);
+}
+
 static void add_file(struct report *r, const char *folder, const char *name, const void *bytes, size_t size)
 {
     char head[BLOCK] = {0};
@@ -45,14 +62,14 @@ static void add_file(struct report *r, const char *folder, const char *name, con
 
     snprintf(head, 100, "cairn-report/%s%s", folder, name);
     /* mode, user, group, size, time, blanks in place of the checksum, and the kind */
-    snprintf(head + 100, 100, "0000644 0000000 0000000 %011zo %011llo         0", size, (unsigned long long)time(NULL));
+    snprintf(head + 100, 100, "0000600 0000000 0000000 %011zo %011llo         0", size, (unsigned long long)time(NULL));
     memcpy(head + 257, "ustar\00000", 8);
     for (size_t i = 0; i < BLOCK; i++) {
         sum += (unsigned char)head[i];
     }
     snprintf(head + 148, 7, "%06o", sum & 0777777);
     put(r, head, BLOCK);
-    put(r, bytes, size);
+    put_without_secrets(r, bytes, size);
     put(r, zeros, (BLOCK - size % BLOCK) % BLOCK);
 }
 
@@ -183,7 +200,8 @@ static int run_report(struct cli *cli, const struct command *command, int argc, 
     }
     strftime(name, sizeof name, "cairn-report-%Y%m%dT%H%M%SZ.tar.gz", gmtime(&now));
     r.missing = json_array();
-    r.archive = gzopen(a.file, "wbe");
+    int fd = private_file_open(a.file, O_WRONLY | O_TRUNC);
+    r.archive = fd >= 0 ? gzdopen(fd, "wb") : NULL;
     if (r.archive != NULL) {
         collect(&r, s);
     }

@@ -12,6 +12,7 @@
 #define XXH_INLINE_ALL /* the command does not link the library */
 #include <xxhash.h>
 
+#include "client/cli/output/private_file.h"
 #include "client/cli/records/range_reader.h"
 #include "client/cli/records/record_print.h"
 #include "client/cli/records/record_read.h"
@@ -87,7 +88,7 @@ static int read_earlier_records(struct save_file *f)
 int save_file_open(struct save_file *f, const char *path)
 {
     *f = (struct save_file){.path = path, .present = json_object()};
-    f->out = fopen(path, "a+e");
+    f->out = private_file_append(path);
     if (f->out == NULL || f->present == NULL) {
         return cannot_save(f, strerror(errno));
     }

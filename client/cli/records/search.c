@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "client/cli/output/output.h"
+#include "client/cli/output/private_file.h"
 #include "client/cli/parser/times.h"
 #include "client/cli/records/coded.h"
 #include "client/src/admin/admin_answer.h"
@@ -100,7 +101,7 @@ static int save_cursor(const char *path, const char *cursor)
     FILE *f;
 
     snprintf(next, sizeof next, "%s.new", path);
-    f = fopen(next, "w");
+    f = private_file_replace(next);
     written = f != NULL && fprintf(f, "%s\n", cursor) > 0;
     return f != NULL && fclose(f) == 0 && written && rename(next, path) == 0 ? EXIT_OK : cursor_failed(path);
 }

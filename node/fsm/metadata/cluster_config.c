@@ -81,6 +81,12 @@ static int check_bucket(enum cluster_config id, const char *value, char *text)
                  value);
         return ERR_INVALID_CONFIG;
     }
+    if (id == CLUSTER_CONFIG_BUCKET_ENDPOINT && strpbrk(value, "@?") != NULL) {
+        snprintf(text, ERRMSG_SIZE,
+                 "bucket.endpoint can have no password or query, because other users can read configs. Put the "
+                 "credentials into bucket.credentials.file");
+        return ERR_INVALID_CONFIG;
+    }
     return 0;
 }
 

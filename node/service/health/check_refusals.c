@@ -8,7 +8,8 @@
 #include "node/service/health/service_check.h"
 
 #define REPORTED_MS 300000
-#define LOG_PAUSE_MS 1000 /* between two lines about a client */
+#define LOG_PAUSE_MS 1000              /* between two lines about a client */
+#define SCHEMA_FAULT " of the batch: " /* in the text of schema/service_validate.c */
 
 static const char *const partitioner_fixes[ONCE_PARTITIONERS] = {
     [ONCE_MURMUR2] = "in that producer, set partitioner=murmur2 (librdkafka, confluent-kafka), or use the default "
@@ -46,6 +47,21 @@ static void note_refusal(struct refusal table[REFUSALS_MAX], struct refusal refu
     *place = refusal;
 }
 
+/* Without the details, which can quote a record, and differ from node to node. Only the producer gets them. */
+static const char *cause_of(const struct produce_refusal *r, char out[ERRMSG_SIZE])
+{
+    const char *details = strstr(r->text, SCHEDULE_DETAILS);
+
+    if (r->text[0] == '\0') {
+        return err_text(r->error);
+    }
+    if (strstr(r->text, SCHEMA_FAULT) != NULL) {
+        return "a record does not match its schema; the producer's error has the details";
+    }
+    (void)snprintf(out, ERRMSG_SIZE, "%.*s", details != NULL ? (int)(details - r->text) : ERRMSG_SIZE - 1, r->text);
+    return out;
+}
+
 static void report_sender(struct service *s, const struct produce_refusal *r, const char *event)
 {
     const struct metadata_topic *t = s->ending ? NULL : metadata_fsm_topic(service_metadata(s), &r->topic_id);
@@ -57,19 +73,14 @@ static void report_sender(struct service *s, const struct produce_refusal *r, co
         return;
     }
     struct refusal refusal = {t->id, *sender, r->wrong_partition, r->too_large, env_now_ms(s->env) + REPORTED_MS, ""};
-    const char *text = r->text[0] != '\0' ? r->text : err_text(r->error);
-    const char *details = strstr(text, SCHEDULE_DETAILS);
-    char cause[ERRMSG_SIZE]; /* without the details, all nodes report the same text */
-    char quoted[ERRMSG_SIZE];
+    char cause[ERRMSG_SIZE];
 
-    (void)snprintf(cause, sizeof cause, "%.*s", (int)(details != NULL ? (size_t)(details - text) : strlen(text)), text);
-    (void)log_quote(refusal.reason, sizeof refusal.reason, cause);
-    (void)log_quote(quoted, sizeof quoted, text);
+    (void)log_quote(refusal.reason, sizeof refusal.reason, cause_of(r, cause));
     note_refusal(h->refusals, refusal);
     if (env_now_ms(s->env) >= *next_ms) {
         *next_ms = env_now_ms(s->env) + LOG_PAUSE_MS;
         log_event(s->env->logger, LOG_WARN, event, "topic=%s partition=%u client=%s address=%s text=%s", t->name,
-                  r->partition, sender->client, sender->address, quoted);
+                  r->partition, sender->client, sender->address, refusal.reason);
     }
 }
 
@@ -101,7 +112,7 @@ void service_report_old_client(struct service *s, const struct service_context *
     }
 }
 
-/* The reason can quote a record, or name the target. */
+/* The reason can name the target. */
 static void report_schedule(struct check *c, const struct refusal *r, const struct metadata_topic *t)
 {
     bool sees_reason = service_may(c->service, c->survey->ctx, ACL_READ, ACL_TOPIC, t->name);

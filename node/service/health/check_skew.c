@@ -6,7 +6,7 @@
 
 #include "node/service/health/service_check.h"
 #include "node/service/service_internal.h"
-#include "proto/native/key_text.h"
+#include "proto/native/native.pb-c.h"
 
 #define HOT_FACTOR 2.5 /* times the mean, ... */
 #define HOT_SHARE 0.9  /* ... or this much of a topic that has too few partitions for that */
@@ -49,12 +49,8 @@ static void report(struct check *c, const struct metadata_partition *p, const Ca
     const struct metadata_topic *t = p->topic;
     char cause[ERRMSG_SIZE] = "";
     char fix[2 * ERRMSG_SIZE];
-    char key[KEY_TEXT_SIZE];
 
-    if (keyed && service_may(c->service, c->survey->ctx, ACL_READ, ACL_TOPIC, t->name)) {
-        snprintf(cause, sizeof cause, "; %.0f %% of that has the key %s", 100.0 * hot->keys[0]->share,
-                 key_text(hot->keys[0], key));
-    } else if (keyed) {
+    if (keyed) { /* findings go into support bundles, so only "cairn topic describe" shows the key */
         snprintf(cause, sizeof cause, "; %.0f %% of that has one key", 100.0 * hot->keys[0]->share);
     }
     snprintf(fix, sizeof fix, "%s: cairn topic describe %s",

@@ -9,6 +9,7 @@
 #include "node/service/health/check_erasure.h"
 #include "node/service/health/check_limits.h"
 #include "node/service/health/health_internal.h"
+#include "proto/base/url_secrets.h"
 
 #define NAMED_MAX 5 /* partitions in a finding */
 #define SETTLE_MS 5000 /* a new partition has between this and twice this time for its first election */
@@ -53,6 +54,7 @@ struct check_finding *check_add(struct check *c, enum check_severity severity, c
     va_start(args, format);
     vsnprintf(f->text, sizeof f->text, format, args);
     va_end(args);
+    url_secrets_hide(f->text, strlen(f->text));
     for (struct check_finding *other = c->findings; other < f; other++) {
         if (strcmp(other->text, f->text) == 0) {
             return other;

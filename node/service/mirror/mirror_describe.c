@@ -12,6 +12,7 @@
 #include "node/service/mirror/mirror_sync.h"
 #include "node/service/service_internal.h"
 #include "node/shard/partition/partition_lag.h"
+#include "proto/base/url_secrets.h"
 #include "proto/native/erased_keys.h"
 #include "proto/native/merge.h"
 
@@ -40,6 +41,7 @@ Cairn__Native__MirrorNote *mirror_add_note(void *message, enum mirror_severity s
     va_start(args, format);
     vsnprintf(text, sizeof text, format, args);
     va_end(args);
+    url_secrets_hide(text, strlen(text));
     note->severity = severity;
     note->partition = -1;
     note->code = strdup(code);

@@ -1,8 +1,10 @@
 /* The scheduler of background jobs. */
 #include <stdarg.h>
 #include <stdio.h>
+#include <string.h>
 
 #include "node/service/task/task_internal.h"
+#include "proto/base/url_secrets.h"
 
 const struct job_kind *const job_kinds[] = {
 #define X(kind) &(kind),
@@ -184,6 +186,7 @@ void job_fail(struct task *t, const char *format, ...)
     va_start(args, format);
     (void)vsnprintf(job->status.last_error, sizeof job->status.last_error, format, args);
     va_end(args);
+    url_secrets_hide(job->status.last_error, strlen(job->status.last_error));
 }
 
 void job_set_error(struct job *job, const char *error)

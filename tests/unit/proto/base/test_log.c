@@ -42,6 +42,26 @@ static void a_line_is_level_event_and_pairs(void **state)
     assert_int_equal(caught.length, strlen(caught.line));
 }
 
+static void the_secrets_of_urls_are_hidden(void **state)
+{
+    static const char *const rows[][2] = {
+        {"http://me:pw@host:1/a b", "http://*****@host:1/a b"},
+        {"https://me:p@/w@host", "https://*******@host"},
+        {"https://host/keys?k=v&x next=1", "https://host/keys?***** next=1"},
+        {"https://host?user=a@b&k=v", "https://*****************"},
+        {"\"http://t@a?b\\\" s3://u@c\"", "\"http://*@a?*\\\" s3://*@c\""},
+        {"file:///home/a@b 1@host:7500 why?", "file:///home/a@b 1@host:7500 why?"},
+        {"http://host? ://", "http://host? ://"},
+    };
+    struct caught caught;
+    struct logger logger = catching(&caught);
+
+    for (size_t i = 0; i < sizeof rows / sizeof rows[0]; i++) {
+        log_event(&logger, LOG_WARN, "e", "%s", rows[i][0]);
+        assert_string_equal(caught.line + strlen("warn e "), rows[i][1]);
+    }
+}
+
 static void without_pairs_there_is_no_trailing_space(void **state)
 {
     struct caught caught;
@@ -151,6 +171,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_line_is_level_event_and_pairs),
+        cmocka_unit_test(the_secrets_of_urls_are_hidden),
         cmocka_unit_test(without_pairs_there_is_no_trailing_space),
         cmocka_unit_test(levels_above_the_logger_are_dropped_and_null_is_no_logger),
         cmocka_unit_test(a_long_line_is_cut_not_overrun),
