@@ -72,7 +72,11 @@ static int explain_absence(const struct keyring *ring, const struct key_id *id, 
 {
     const struct bucket_key *namesake = keyring_named(ring, id->name);
 
-    if (namesake != NULL) {
+    if (id->name[0] == '\0') {
+        (void)snprintf(errmsg, ERRMSG_SIZE,
+                       "there is a keyring, but no key was chosen: run \"cairn config alter bucket.key=NAME\", or for "
+                       "plaintext \"cairn config alter bucket.key= --force\"");
+    } else if (namesake != NULL) {
         (void)snprintf(errmsg, ERRMSG_SIZE,
                        "the keyring has the wrong key \"%s\": its fingerprint is %016" PRIx64 " instead of %016" PRIx64,
                        id->name, namesake->id.fingerprint, id->fingerprint);

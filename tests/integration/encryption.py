@@ -219,6 +219,7 @@ def paste_key(cairn, line):
 
 def plaintext_then_encrypted(folder, line):
     with cluster_with(1, line) as cairn:
+        cairn.until("config alter bucket.key= --force")
         fill(cairn, folder)
         check(markers_in(folder) == set(MARKERS), f"a plaintext bucket has only {markers_in(folder)}")
         point = cairn.json("backup describe")["newest_complete"]["number"]
@@ -306,6 +307,7 @@ def verify_offline(folder, keys, a, b):
 def restore_cluster(folder, own, records, a, b):
     restore = f"restore --from {folder.as_uri()}"
     with cluster_with(1) as cairn:
+        cairn.until("config alter bucket.key= --force")
         use_bucket(cairn, own)
         cairn.run(restore, status=1, says='lacks key "b"')
         give_keys(cairn.cluster.nodes.values(), b)

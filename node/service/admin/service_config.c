@@ -9,6 +9,7 @@
 #include "node/service/admin/mirror_ownership.h"
 #include "node/service/service_internal.h"
 #include "node/service/admin/service_lockout.h"
+#include "node/service/keyring/service_keyring.h"
 #include "proto/bucket/key_text.h"
 #include "proto/tls/tls_name.h"
 
@@ -295,10 +296,47 @@ static int veto_fingerprint(struct service_config *c)
     return 0;
 }
 
+static bool changes_config(const struct service_config *c, enum cluster_config id)
+{
+    for (uint32_t i = 0; i < c->n_changes; i++) {
+        if (cluster_config_find(c->changes[i].key, NULL) == id) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* A keyring shows that encryption is wanted. Resetting bucket.key with force says otherwise, and that is stored. */
+static int settle_plaintext(struct service_config *c)
+{
+    const struct metadata_fsm *m = service_metadata(c->service);
+    bool names_key = changes_config(c, CLUSTER_CONFIG_BUCKET_KEY);
+    bool was_chosen =
+        strcmp(cluster_config_text(m, CLUSTER_CONFIG_BUCKET_KEY_FINGERPRINT), KEYRING_PLAINTEXT_CHOSEN) == 0;
+
+    if (cluster_config_after(m, CLUSTER_CONFIG_BUCKET_KEY, c->changes, c->n_changes)[0] != '\0') {
+        return 0;
+    }
+    if (was_chosen || (names_key && c->force)) {
+        snprintf(c->bucket.fingerprint, sizeof c->bucket.fingerprint, KEYRING_PLAINTEXT_CHOSEN);
+    } else if (service_has_keyring(c->service) && changes_config(c, CLUSTER_CONFIG_BUCKET_URL) &&
+               cluster_config_after(m, CLUSTER_CONFIG_BUCKET_URL, c->changes, c->n_changes)[0] != '\0') {
+        snprintf(c->text, sizeof c->text,
+                 "node %u has a keyring, but no key was chosen. Add bucket.key=NAME; or, to upload records in "
+                 "plaintext, add \"bucket.key= --force\"",
+                 service_self(c->service));
+        return ERR_INVALID_CONFIG;
+    }
+    return 0;
+}
+
 static void key_checked(struct service_bucket_check *check, int error)
 {
     struct service_config *c = container_of(check, struct service_config, bucket);
 
+    if (error == 0) {
+        error = settle_plaintext(c);
+    }
     if (error == 0) {
         error = veto_fingerprint(c);
     }

@@ -42,6 +42,9 @@ static bool find_key(struct task *t, const Cairn__Backup__Order *order, struct b
     if (key_id_decode(order->key_name, order->key_fingerprint, &id)) {
         rv = keyring_find(service_keyring(t->service), &id, key, errmsg);
     }
+    if (rv == 0 && id.fingerprint == 0) { /* the leader may have no keyring, although this node has one */
+        rv = service_bucket_key(t->service, NULL, errmsg);
+    }
     if (rv != 0 && MUTANT(KEYLESS_NODE_UPLOADS_PACKS)) {
         *key = (struct bucket_key){0};
         return true;

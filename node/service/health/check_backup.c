@@ -114,6 +114,10 @@ const char *check_missing_key_fix(const struct check *c)
     if (service_keyring_error(c->service)[0] != '\0') {
         return "correct bucket.keys.file, or the node's access to Vault";
     }
+    if (cluster_config_bucket_key(service_metadata(c->service)).fingerprint == 0 &&
+        service_upload_key(c->service).fingerprint != 0) {
+        return "cairn config alter bucket.key=NAME";
+    }
     return "copy the key's line from another node to bucket.keys.file, and check with: cairn bucket keys";
 }
 

@@ -1,6 +1,7 @@
 #include "node/service/keyring/service_keyring.h"
 
 #include <stdlib.h>
+#include <string.h>
 
 #include "node/fsm/metadata/cluster_config.h"
 #include "node/service/service_internal.h"
@@ -47,9 +48,28 @@ bool service_keyring_refresh(struct service *s)
     return keyring_file_is_unwrapping(s->keyring);
 }
 
+bool service_has_keyring(const struct service *s)
+{
+    const char *file = s->keyring->params.file;
+
+    return file != NULL && file[0] != '\0';
+}
+
+struct key_id service_upload_key(const struct service *s)
+{
+    const struct metadata_fsm *m = service_metadata(s);
+    struct key_id id = cluster_config_bucket_key(m);
+
+    if (id.fingerprint == 0 && service_has_keyring(s) && cluster_config_text(m, CLUSTER_CONFIG_BUCKET_URL)[0] != '\0' &&
+        strcmp(cluster_config_text(m, CLUSTER_CONFIG_BUCKET_KEY_FINGERPRINT), KEYRING_PLAINTEXT_CHOSEN) != 0) {
+        id.fingerprint = UINT64_MAX;
+    }
+    return id;
+}
+
 int service_bucket_key(const struct service *s, struct bucket_key *out, char *errmsg)
 {
-    struct key_id id = cluster_config_bucket_key(service_metadata(s));
+    struct key_id id = service_upload_key(s);
 
     return keyring_find(service_keyring(s), &id, out, errmsg);
 }

@@ -24,7 +24,7 @@ static void read_address(const struct service *s, struct tier_address *a)
     (void)snprintf(a->sse, sizeof a->sse, "%s", cluster_config_text(m, CLUSTER_CONFIG_BUCKET_SSE));
     (void)snprintf(a->kms_key_id, sizeof a->kms_key_id, "%s", cluster_config_text(m, CLUSTER_CONFIG_BUCKET_KMS_KEY_ID));
     a->cluster = service_cluster_id(s);
-    a->key = cluster_config_bucket_key(m);
+    a->key = service_upload_key(s);
     a->is_confirmed = cluster_metadata_confirmed(service_cluster(s));
 }
 

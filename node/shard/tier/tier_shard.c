@@ -112,7 +112,7 @@ bool tier_has_bucket(const struct tiered *t)
     struct tier_shard *s = t->shard;
     char errmsg[ERRMSG_SIZE];
 
-    if (s->bucket_id != t->partition->settings.tier.bucket_id || !s->address.is_confirmed) {
+    if (!s->address.is_confirmed) {
         return false;
     }
     if (keyring_find(&s->keyring, &s->address.key, &s->key, errmsg) != 0) {
@@ -121,6 +121,9 @@ bool tier_has_bucket(const struct tiered *t)
         if (!MUTANT(KEYLESS_NODE_UPLOADS_SEGMENTS)) {
             return false;
         }
+    }
+    if (s->bucket_id != t->partition->settings.tier.bucket_id) {
+        return false;
     }
     if (s->bucket == NULL) {
         s->bucket = open_bucket(s, (struct bucket_params){.concurrency = UPLOADS_MAX, .attempts = UPLOAD_ATTEMPTS});
