@@ -6,11 +6,6 @@
 #include "node/fsm/metadata/metadata_fsm.h"
 #include "proto/base/address.h"
 
-static bool is_wildcard(const char *address)
-{
-    return strncmp(address, "0.0.0.0:", strlen("0.0.0.0:")) == 0 || strncmp(address, "[::]:", strlen("[::]:")) == 0;
-}
-
 static bool is_on_network(const char *address)
 {
     return !address_is_local(address) && strncmp(address, "localhost:", strlen("localhost:")) != 0;
@@ -38,7 +33,7 @@ static json_t *target_of(const struct metadata_node *n, const char *own_address)
 {
     bool is_registered = n->http_address[0] != '\0';
 
-    if (is_registered && !is_wildcard(n->http_address)) {
+    if (is_registered && !address_is_wildcard(n->http_address)) {
         return json_string(n->http_address);
     }
     const char *advertised = advertised_address(n);

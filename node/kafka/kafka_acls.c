@@ -1,6 +1,7 @@
 /* DescribeAcls, CreateAcls, DeleteAcls. Kafka's clients do not know rules for subjects, so only mirrors see them. */
 #include <stdlib.h>
 
+#include "node/fsm/metadata/cluster_config.h"
 #include "node/fsm/schema/registry.h"
 #include "node/kafka/kafka_access.h"
 #include "node/service/access/security_settings.h"
@@ -185,9 +186,63 @@ static void count_hidden(const struct kafka_request *r, struct kafka_describe_ac
     }
 }
 
+/* A subject that is named after a topic belongs to it, so its ids are shown to those who may describe the topic. Other
+ * subjects may serve any topic. */
+static bool lists_subject(const struct kafka_access *k, const char *subject, char topic[METADATA_NAME_MAX + 1])
+{
+    const struct kafka_describe_acls_request *m = k->message;
+    bool is_visible = service_may(k->r->service, &k->r->ctx, ACL_DESCRIBE, ACL_SUBJECT, subject);
+
+    if (is_visible && !m->with_schemas) {
+        return false;
+    }
+    if (registry_topic_of(subject, topic, METADATA_NAME_MAX + 1) == NULL) {
+        topic[0] = '\0';
+        return is_visible;
+    }
+    return service_may(k->r->service, &k->r->ctx, ACL_DESCRIBE, ACL_TOPIC, topic);
+}
+
+static void describe_schemas(struct kafka_access *k, struct kafka_describe_acls_response *response)
+{
+    const struct registry *registry = metadata_fsm_registry(service_metadata(k->r->service));
+    char topic[METADATA_NAME_MAX + 1];
+    size_t n = 0;
+
+    for (const struct registry_subject *s = registry->subjects; s != NULL; s = s->hh.next) {
+        n += lists_subject(k, s->name, topic) ? s->n : 0;
+    }
+    response->schemas = kafka_access_array(k, n, sizeof *response->schemas, NULL);
+    for (const struct registry_subject *s = registry->subjects; s != NULL && !k->failed; s = s->hh.next) {
+        if (!lists_subject(k, s->name, topic)) {
+            continue;
+        }
+        struct kafka_string name = kafka_format(k->r, "%s", topic);
+        for (uint32_t i = 0; i < s->n; i++) {
+            response->schemas[response->schemas_count++] = (struct kafka_describe_acls_response_schema){
+                .topic = name,
+                .id = (int32_t)s->versions[i].schema->id,
+                .checksum = security_schema_checksum(s->versions[i].schema)};
+        }
+    }
+}
+
+static void describe_protection(struct kafka_access *k, struct kafka_describe_acls_response *response)
+{
+    const struct service *s = k->r->service;
+    char *url = security_registry_url(s, &k->r->ctx);
+
+    response->protection = (int32_t)security_protection(s);
+    response->erase_deadline_ms = cluster_config_number(service_metadata(s), CLUSTER_CONFIG_ERASE_DEADLINE_MS);
+    response->registry_url = url != NULL ? kafka_format(k->r, "%s", url) : kafka_string(NULL);
+    free(url);
+}
+
 static void describe_security(struct kafka_access *k, struct kafka_describe_acls_response *response)
 {
     count_hidden(k->r, response);
+    describe_protection(k, response);
+    describe_schemas(k, response);
     response->security_settings = kafka_string("");
     if (!service_may(k->r->service, &k->r->ctx, ACL_DESCRIBE_CONFIGS, ACL_CLUSTER, ACL_CLUSTER_NAME)) {
         return;

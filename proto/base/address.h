@@ -22,6 +22,12 @@ static inline bool address_is_local(const char *address)
            strncmp(address, "[::ffff:127.", 12) == 0 || strncmp(address, ADDRESS_UNIX, strlen(ADDRESS_UNIX)) == 0;
 }
 
+/* Whether it stands for all interfaces. */
+static inline bool address_is_wildcard(const char *address)
+{
+    return strncmp(address, "0.0.0.0:", strlen("0.0.0.0:")) == 0 || strncmp(address, "[::]:", strlen("[::]:")) == 0;
+}
+
 /* Splits HOST:PORT or [V6]:PORT. Returns false if the text has neither form. */
 static inline bool address_split(const char *text, char *host, size_t host_size, char *port, size_t port_size)
 {

@@ -485,7 +485,7 @@ def standby():
 
     def missing(side, mirror):
         codes = "erasure_missing", "erasures_not_compared"
-        notes = side.json(f"mirror check {mirror}")["readiness"]["notes"]
+        notes = side.json(f"mirror check {mirror}", None)["readiness"]["notes"]
         return [note["text"].split(", which")[0] for note in notes if note["code"] in codes]
 
     with Cluster.started(BUILD, nodes=1, config=CONFIG) as one, Cluster.started(BUILD, nodes=1, config=CONFIG) as other:
@@ -510,7 +510,7 @@ def standby():
         wait_state(west, "east", "following")
         equal(missing(west, "east"), ["the standby lacks the erasure of 1 key from orders"])
         west.until("cluster check --json", None, '"mirror_erasure_missing"')
-        west.until("mirror check east", says="clicks-0 before offset 2")
+        west.until("mirror check east", 1, "clicks-0 before offset 2")
         west.until("erase describe", says="mirror east: the local retention keeps the records of clicks-0")
         west.run("topic delete-records clicks --before-offset 2")
         east.run("produce clicks", stdin="later\n")
@@ -541,7 +541,7 @@ def standby():
         )
         no_replay_writes_erased_keys(west, f"{one.dir}/saved")
         wait_state(east, "west", "following")
-        back = f"mirror switchover east --source {one.bootstrap()} --from {one.kafka_bootstrap()} --strict"
+        back = f"mirror switchover east --source {one.bootstrap()} --from {one.kafka_bootstrap()}"
         west.run(back, 1, "the standby lacks the erasure of 1 key from orders")
         east.run("erase key orders,clicks c-3 --no-wait")
         west.run(back, 1, "erased keys of orders stay readable on the standby")

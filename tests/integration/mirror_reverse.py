@@ -307,8 +307,7 @@ def mirror_reverse_keeps_history(env):
         east.run("produce pay", stdin="first\nsecond\n")
         earlier = east.attempt("consume pay --json").stdout.splitlines()[-2:]
 
-        east.run(reverse_line("west", west), status=2, says="--registry")
-        line = f"{reverse_line('west', west)} --registry {registry_url(west)} --save lost"
+        line = f"{reverse_line('west', west)} --save lost"
         east.run(line, status=1, says="deletion.protection=false")
         same("the mirrors after a refusal", east.json("mirror list"), [])
         east.run("topic alter pay --config deletion.protection=false")
@@ -322,6 +321,8 @@ def mirror_reverse_keeps_history(env):
         for words in "group local in calm/0 (2) is dropped", "  late":
             check(words in done.stderr, done.stderr)
         same("the saved records", [line[2] for line in lines_of(saved.read_text())], ["first", "replayed", "second"])
+        same("the file's mode", saved.stat().st_mode & 0o777, 0o600)
+        same("the registry that it has found", east.json("mirror describe west")["registry"], registry_url(west))
         west.run(f"mirror replay {saved}")
         same("pay", [value for _, _, value in records(west, "pay")], ["new", "replayed", "first", "second"])
         same("the history", lines_of(Path(one.dir, "lost.history").read_text()), [("pay", 0, "old")])

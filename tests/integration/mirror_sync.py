@@ -154,8 +154,6 @@ def the_way_back(source, target, own):
     target.run("quota set --user alice --produce none")
     source.run("config set group.unused.share.delivery.count.limit=2")
     source.run("mirror create west --topics none --sync-acls --sync-quotas --from " + target.cluster.kafka_bootstrap())
-    source.until("mirror status west", "does not copy schemas")
-    source.run("mirror update west --registry " + registry_url(target))
     wait_same(source, target, "/schemas/ids/%d" % own)
 
     def latest(side):

@@ -1,5 +1,6 @@
 """The commands for mirrors and their errors, from one Cairn cluster to another."""
 
+import base64
 import json
 import pathlib
 import stat
@@ -330,8 +331,10 @@ def secret_files(node):
 
 
 def has_only_rotated(node):
+    """One file is for the source's brokers, and one for its registry."""
+    forms = ROTATED.encode(), base64.b64encode(f"mirror:{ROTATED}".encode())
     try:
-        return {ROTATED.encode() in path.read_bytes() for path in secret_files(node)} == {True}
+        return [any(form in path.read_bytes() for form in forms) for path in secret_files(node)] == [True, True]
     except FileNotFoundError:
         return False
 
@@ -379,7 +382,7 @@ def mirror_credentials(env):
         node.term()
         secret_files(node)[0].unlink()
         node.start()
-        wait_until("the other node has sent the secrets", lambda: secret_files(node), LIMIT_S)
+        wait_until("the other node has sent the secrets", lambda: has_only_rotated(node), LIMIT_S)
         source.run("produce --topic orders", stdin="two\n")
         wait_equal(source, target, "orders")
 

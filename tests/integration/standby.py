@@ -89,9 +89,10 @@ def each_permission_is_missed(east, west, grant):
 
 def refusals_change_nothing(east, west, line):
     east.run("user create refunds --admin", stdin="secret\n")
-    west.run("config alter listener.kafka.authorization=report")
     east.run(f"{line} --strict", 1, 'user "refunds" can log in to the source, but not here')
-    west.run("mirror check east", says='listener.kafka.authorization is "" at the source, and "report" here')
+    west.run("config alter listener.kafka.authorization=report")
+    east.run(line, 1, "enforces ACLs on all listeners")
+    west.run("mirror check east", 1, 'listener.kafka.authorization is "" at the source, and "report" here')
     west.run("mirror describe east", says='user "refunds" is an administrator only at the source')
     west.run("config alter listener.kafka.authorization=")
 
@@ -100,9 +101,9 @@ def refusals_change_nothing(east, west, line):
     east.run("schema register ledger-key", stdin='"string"')
     east.run("topic create secret -p 1")
     for kind in "topics", "subjects":
-        west.until("mirror check east", says=f"{kind} that the source hides")
+        west.until("mirror check east", 1, f"{kind} that the source hides")
     east.run("topic delete secret --yes")
-    east.run(line, 1, "the standby lacks the schemas of subject ledger-key")
+    east.run(line, 1, "the standby lacks 1 of the primary's schemas")
     east.run("acl revoke mirror --deny --describe subject:ledger-key --yes")
 
     west.run("acl deny mirror --read topic:ledger")
@@ -196,17 +197,14 @@ def join_errors(side, topic):
     return [answer.errors() == [COORDINATOR_LOAD_IN_PROGRESS] for answer in (classic, consumer, share)]
 
 
-def strict_compares_the_clusters(east, west, line):
+def switchover_compares_the_clusters(east, west, line):
     """The mirror copies neither ACLs nor schemas. The rule for the topic "local" is not needed on the standby."""
-    wait_until("no warning of schemas", lambda: "copy schemas" not in west.run("mirror describe east"), LIMIT_S, 0.2)
     east.run("acl allow billing --write topic:orders --write topic:local")
     east.run("schema register orders-value", stdin='"string"')
     west.run("schema register orders-value", stdin='"int"')
-    done = east.attempt(f"{line} --strict")
-    lacks = sorted(re.findall(r"the standby lacks (schema|the ACL.*)", done.stderr))
-    wanted = ["schema", "the ACL that allows billing to write topic:orders from host *"]
-    same("what --strict says", (done.returncode, lacks, east.json("mirror list")), (1, wanted, []))
-    west.until("mirror describe east", says="does not copy schemas")
+    done = east.attempt(line)
+    lacks = sorted(set(re.findall(r"the standby lacks 1 of the primary's (\w+)", done.stderr)))
+    same("what it says", (done.returncode, lacks, east.json("mirror list")), (1, ["ACLs", "schemas"], []))
     west.run("acl allow billing --write topic:orders")
     east.run("schema delete orders-value --yes")
     east.run("schema delete orders-value --permanent --yes")
@@ -218,10 +216,12 @@ def standby_pause(env):
             east.until(f"topic create {topic} -p 1 --if-missing")
         east.run("produce orders", stdin="first\n")
         east.run("group reset-offsets late --topic orders --to-latest --execute")
-        west.until(f"mirror create east --from {east.cluster.kafka_bootstrap()} --exclude local")
+        west.until(
+            f"mirror create east --from {east.cluster.kafka_bootstrap()} --exclude local --no-acls --no-registry"
+        )
         wait_equal(east, west, "orders")
         line = switch_line("west", west)
-        strict_compares_the_clusters(east, west, line)
+        switchover_compares_the_clusters(east, west, line)
 
         transaction = Producer(east, "open")
         transaction.send("orders", 0, "held")
@@ -243,7 +243,7 @@ def standby_pause(env):
         east.until("produce orders", stdin="second\n")
 
         [(planned, [printed])] = commands_of("protect/standby.md")
-        east.run(f"{line} {planned[planned.index('--strict') :]}", 0, printed)
+        east.run(f"{line} {planned[planned.index('--max-pause') :]}", 0, printed)
 
 
 def epoch_end(side, epoch):

@@ -69,13 +69,13 @@ static bool add_own_notes(struct setup *s, int64_t free_bytes)
               add_note(s, CAIRN_SEVERITY_NOTE, "transactions_not_copied",
                        "Transactional ids are not copied: restart transactional producers when they move");
 
-    if (ok && planned && !s->args.acls && !s->args.sync_acls) {
+    if (ok && planned && !s->seen->source_is_cairn && !s->args.acls && !s->args.sync_acls) {
         ok = add_note(s, CAIRN_SEVERITY_NOTE, "acls_not_copied", "ACLs are copied only with --acls or --sync-acls");
     }
     if (ok && planned && !s->args.sync_quotas) {
         ok = add_note(s, CAIRN_SEVERITY_NOTE, "quotas_not_copied", "Quotas are copied only with --sync-quotas");
     }
-    if (ok && planned && s->schemas == NULL) {
+    if (ok && planned && s->schemas == NULL && s->seen->registry[0] == '\0') {
         ok = add_note(s, CAIRN_SEVERITY_NOTE, "schemas_not_copied", "Schemas are copied only with --registry URL");
     }
     if (ok && free_bytes >= 0 && bytes_needed(s) > free_bytes) {

@@ -109,11 +109,15 @@ static void tell_stop(void *arg)
     stop_text("; the promotion continues in the cluster, unless you run it again with --cancel");
 }
 
+static bool concerns_chosen(const struct promotion *p, const Cairn__Native__MirrorNote *note)
+{
+    return p->chosen == NULL || note->topic[0] == '\0' || json_object_get(p->chosen, note->topic) != NULL;
+}
+
 /* Whether @note of the readiness report needs an operator, and stops the promotion of the chosen topics. */
 static bool is_obstacle(const struct promotion *p, const Cairn__Native__MirrorNote *note)
 {
-    return note->blocks_promotion && note->severity >= CAIRN_SEVERITY_ERROR &&
-           (p->chosen == NULL || note->topic[0] == '\0' || json_object_get(p->chosen, note->topic) != NULL);
+    return note->blocks_promotion && note->severity >= CAIRN_SEVERITY_ERROR && concerns_chosen(p, note);
 }
 
 /* Returns whether there are any. */
@@ -165,7 +169,7 @@ static int await_promotion(struct promotion *p)
         if (p->args->wait_ms == WAIT_FOREVER_MS && !p->args->force &&
             readiness_is_newer(p->now->mirrors[0]->readiness, begin_ns) && print_obstacles(p)) {
             return mirrors_fail("the promotion is blocked. It waits in the cluster, and continues when that is fixed; "
-                                "to take it back: cairn mirror promote %s --cancel",
+                                "to accept it, add --force; to take it back: cairn mirror promote %s --cancel",
                                 p->name);
         }
         usleep(POLL_US);
@@ -269,6 +273,39 @@ static void print_losses(const json_t *missing, const json_t *aborted)
     printf("Any records and topics that the source received after the mirror's last contact were not copied.\n");
 }
 
+/* The protection, erasures, ACLs and schemas that the standby lacked when it was last compared. */
+static json_t *list_given_up(const struct promotion *p)
+{
+    static const char *const codes[] = {"less_protected", "erasure_missing", "erasure_pending", "not_synced"};
+    const MirrorReadiness *report = p->before->mirrors[0]->readiness;
+    json_t *list = json_array();
+
+    for (size_t i = 0; report != NULL && i < report->n_notes; i++) {
+        const Cairn__Native__MirrorNote *note = report->notes[i];
+        for (size_t k = 0; k < sizeof codes / sizeof codes[0]; k++) {
+            if (note->blocks_promotion && concerns_chosen(p, note) && strcmp(note->code, codes[k]) == 0) {
+                json_array_append_new(list, message_json(note));
+            }
+        }
+    }
+    return list;
+}
+
+static void print_given_up(const struct promotion *p, const json_t *list)
+{
+    const MirrorReadiness *report = p->before->mirrors[0]->readiness;
+    const json_t *item;
+    size_t i;
+
+    json_array_foreach(list, i, item)
+    {
+        printf("Given up: %s.\n", escaped(json_string_value(json_object_get(item, "text"))));
+    }
+    if (report != NULL && report->age_ms < 0) {
+        printf("The clusters were not compared, so this one may lack ACLs, schemas or security settings.\n");
+    }
+}
+
 static void print_admission(const struct promotion *p)
 {
     size_t n;
@@ -336,6 +373,7 @@ static void print_result(const struct promotion *p)
         }
     }
     if (done && p->args->force) {
+        json_object_set_new(document, "given_up", list_given_up(p));
         json_object_set_new(document, "repeats",
                             mirrors_warn_of_repeats(p->cli, m, p->chosen, p->before->mirrors[0]->offsets_age_ms));
         fprintf(stderr, "Erasures are not copied. Repeat those that were requested only on the source with \"cairn "
@@ -350,6 +388,7 @@ static void print_result(const struct promotion *p)
     }
     if (done && p->args->force) {
         print_losses(missing, aborted);
+        print_given_up(p, json_object_get(document, "given_up"));
     }
     if (done && p->args->force && m->registry[0] != '\0') {
         printf("Neither were its newest schemas and keys of encrypted fields. If its registry survives, copy them with "
@@ -492,7 +531,8 @@ const struct command command_mirror_promote = {
                 "  cairn mirror promote old --force\n",
     .notes = "First deny writes at the source and stop its consumers. The promotion waits until the source has had no "
              "new record for 10 seconds, no transaction is open, the groups have no members there, and nothing "
-             "else in the readiness report (cairn mirror check NAME) can lose or repeat data. Without --wait TIME, the "
+             "else in the readiness report (cairn mirror check NAME) can lose, repeat or expose data. Without --wait "
+             "TIME, the "
              "command exits with 1 if that needs an operator. A promotion cannot be "
              "undone. Promote topics together that share transactions or consumer groups.",
     .args = promote_table,

@@ -17,9 +17,17 @@
     {"rate", 0, ARG_SIZE, AT(rate), "SIZE", "read at most this many bytes per second from the source; 0: no limit"}
 
 static const struct arg create_table[] = {
-    FROM_ARG,    FILE_ARG,     TOPICS_ARG("the topics whose whole name matches, now or later (all)"),
-    EXCLUDE_ARG, REGISTRY_ARG, REPLICATION_ARG,
-    ACLS_ARG,    SYNC_ARGS,    RATE_ARG,
+    FROM_ARG,
+    FILE_ARG,
+    TOPICS_ARG("the topics whose whole name matches, now or later (all)"),
+    EXCLUDE_ARG,
+    REGISTRY_ARG,
+    {"no-registry", 0, ARG_FLAG, AT(no_registry), NULL, "do not copy the schemas of a Cairn source"},
+    REPLICATION_ARG,
+    ACLS_ARG,
+    {"no-acls", 0, ARG_FLAG, AT(no_acls), NULL, "do not copy the ACLs of a Cairn source"},
+    SYNC_ARGS,
+    RATE_ARG,
     {0},
 };
 
@@ -36,7 +44,7 @@ static const struct arg update_table[] = {
     REGISTRY_ARG,
     REPLICATION_ARG,
     ACLS_ARG,
-    {"no-acls", 0, ARG_FLAG, AT(no_acls), NULL, "stop copying and comparing ACLs; those that were copied stay"},
+    {"no-acls", 0, ARG_FLAG, AT(no_acls), NULL, "stop copying ACLs; those that were copied stay"},
     SYNC_ARGS,
     {"no-quotas", 0, ARG_FLAG, AT(no_quotas), NULL, "stop copying quotas"},
     {"no-registry", 0, ARG_FLAG, AT(no_registry), NULL, "stop copying schemas"},
@@ -157,6 +165,41 @@ static void print_result(const struct setup *s, bool creates)
     }
 }
 
+/* From Cairn, ACLs and schemas are copied unless an option says otherwise. */
+static int add_defaults(struct setup *s)
+{
+    MirrorChange *r = s->request;
+    int rv = EXIT_OK;
+
+    if (!r->has_sync_acls && !r->has_copy_acls) {
+        r->has_sync_acls = true;
+        r->sync_acls = true;
+    }
+    if (r->registry == NULL) {
+        rv = schemas_set_named_registry(&s->connection, s->seen, r);
+    }
+    if (rv == EXIT_OK && r->registry == NULL) {
+        (void)fprintf(stderr,
+                      "warning: schemas are not copied, because the source names no HTTP port that this cluster can "
+                      "use safely. If it has schemas, run \"cairn mirror alter %s --registry URL\"\n",
+                      escaped(r->name));
+    }
+    return rv;
+}
+
+/* The registry that the source has named takes the same login, so a new password must reach it too. */
+static int renew_registry_login(struct setup *s)
+{
+    Cairn__Native__DescribeMirrorsResponse *all = NULL;
+    int rv = mirrors_describe(s->cli, s->request->name, &all);
+
+    if (rv == EXIT_OK && strcmp(all->mirrors[0]->registry, s->seen->registry) == 0) {
+        rv = schemas_set_named_registry(&s->connection, s->seen, s->request);
+    }
+    message_free(all);
+    return rv;
+}
+
 static int change(struct setup *s, bool creates)
 {
     MirrorChange *r = s->request;
@@ -168,6 +211,12 @@ static int change(struct setup *s, bool creates)
     if (rv == EXIT_OK && creates) {
         r->source_cluster = strdup(s->seen->source_cluster);
         rv = r->source_cluster != NULL ? EXIT_OK : EXIT_FAILED;
+    }
+    if (rv == EXIT_OK && creates && s->seen->source_is_cairn) {
+        rv = add_defaults(s);
+    }
+    if (rv == EXIT_OK && !creates && s->args.connection.file != NULL && r->registry == NULL) {
+        rv = renew_registry_login(s);
     }
     if (rv == EXIT_OK) {
         rv = import_schemas(s);
@@ -231,7 +280,7 @@ const struct command command_mirror_create = {
                 "  cairn mirror create old --source-config client.properties --registry http://registry:8081\n",
     .notes = "The topics serve consumers, and refuse producers until they are promoted. A topic whose name exists here "
              "is reported and not copied. The nodes keep the password and the client's key in their data directories, "
-             "so the file is not needed afterwards.",
+             "so the file is not needed afterwards. From a Cairn source, ACLs and schemas are copied by default.",
     .args = create_table,
     .run = run_change,
 };

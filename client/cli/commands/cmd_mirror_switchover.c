@@ -14,7 +14,7 @@
 static const struct arg switchover_table[] = {
     REVERSE_ARGS("the standby, as for --bootstrap"),
     {"strict", 0, ARG_FLAG, offsetof(struct reverse_args, strict), NULL,
-     "do not begin if the standby lacks users, ACLs or schemas, has other security settings, or would repeat records"},
+     "also do not begin if the standby lacks users, has any other security settings, or would repeat records"},
     {"max-pause", 0, ARG_DURATION_MS, offsetof(struct reverse_args, max_pause_ms), "TIME",
      "cancel the switchover if the standby is not promoted this long after writes have stopped (no limit)"},
     {"cancel", 0, ARG_FLAG, offsetof(struct reverse_args, cancel), NULL,
@@ -141,7 +141,8 @@ static const char *const texts[] = {
     [STEP_WITHDRAW] = "cancelled any promotion that was waiting",
     [STEP_RESUME_HERE] = "resumed the schedules",
     [STEP_LIFT] = "deleted the new mirror",
-    [STOP_BLOCKED] = "the standby's promotion would lose or repeat data",
+    [STOP_BLOCKED] = ("the standby's promotion would lose, repeat or expose data. Fix that; or, to accept it, stop the "
+                      "clients, run \"cairn mirror promote --force\" there, and \"cairn mirror reverse\" here"),
     [STOP_CANNOT_BEGIN] = ("a switchover needs an unused NAME, and a mirror of this cluster on the standby that "
                            "has promoted no topic which exists here. Delete such a topic in one cluster; or stop the "
                            "clients, run \"cairn mirror promote\" there, and \"cairn mirror reverse\" here"),
@@ -361,7 +362,7 @@ const struct command command_mirror_switchover = {
     .name = "mirror switchover",
     .summary = "Make the standby the primary, and this cluster its standby, without losing a record",
     .operands = "NAME",
-    .examples = "  cairn mirror switchover west --source west1:7400 --from west1:9092 --strict --max-pause 2m\n"
+    .examples = "  cairn mirror switchover west --source west1:7400 --from west1:9092 --max-pause 2m\n"
                 "  cairn mirror switchover west --source west1:7400 --cancel\n",
     .notes = "Run it on the primary. NAME is the mirror that it creates there. It waits until the consumers have "
              "stopped, keeps them from joining again, makes the mirrored topics read-only, promotes the standby, "

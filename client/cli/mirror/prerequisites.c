@@ -368,11 +368,12 @@ int prerequisites_find_missing(struct reversal *r, json_t *missing)
         rv = rv == EXIT_OK ? list_access(i == 0 ? r->cli : &r->source, r->old, items[i]) : rv;
     }
     json_object_foreach (items[0], text, value) {
-        const char *subject = copies ? json_string_value(value) : NULL;
+        const char *subject = json_string_value(value);
 
         if (rv == EXIT_OK && json_object_get(items[1], text) == NULL &&
-            (subject == NULL || has_right(&rights, "describe", "subject", subject))) {
-            (void)json_object_set_nocheck(missing, text, json_boolean(subject && belongs_to_mirror(r->old, subject)));
+            (subject == NULL || !copies || has_right(&rights, "describe", "subject", subject))) {
+            bool refuses = subject == NULL || belongs_to_mirror(r->old, subject);
+            (void)json_object_set_nocheck(missing, text, json_boolean(refuses));
         }
     }
     if (!copies && !own_right_on_all(r->cli, "read", "subject")) {

@@ -66,7 +66,7 @@ static const char *summary_of(const MirrorReadiness *report)
     case READINESS_WAITING:
         return "a promotion would wait";
     case READINESS_BLOCKED:
-        return "blocked; a promotion would lose or repeat data";
+        return "blocked; a promotion would lose, repeat or expose data";
     default:
         return "not known yet";
     }

@@ -160,6 +160,20 @@ static int list_topics(struct reversal *r)
 
 /* ---- stopping the writers ---- */
 
+static int find_registry(const struct reversal *r, const struct connection *connection,
+                         const Cairn__Native__CheckMirrorResponse *seen, MirrorChange *request)
+{
+    int rv = schemas_set_named_registry(connection, seen, request);
+
+    if (rv == EXIT_OK && request->registry == NULL) {
+        return cli_usage(r->cli->command,
+                         "the promoted mirror copied schemas, so new records may need those of the promoted cluster: "
+                         "give its HTTP port with --registry URL%s",
+                         request->switchover == NULL ? ", or run \"cairn mirror create\" first" : "");
+    }
+    return rv;
+}
+
 static int create_mirror(struct reversal *r, const struct connection *connection, MirrorChange *request)
 {
     Cairn__Native__CheckMirrorResponse *seen;
@@ -169,12 +183,6 @@ static int create_mirror(struct reversal *r, const struct connection *connection
     if (connection->source->n_bootstrap == 0) {
         return cli_usage(r->cli->command, "give the Kafka listeners of the promoted cluster with --from HOST:PORT, or "
                                           "--source-config with bootstrap.servers");
-    }
-    if (r->old->registry[0] != '\0' && request->registry == NULL) {
-        return cli_usage(r->cli->command,
-                         "the promoted mirror copied schemas, so new records may need those of the promoted cluster: "
-                         "give its HTTP port with --registry URL%s",
-                         request->switchover == NULL ? ", or run \"cairn mirror create\" first" : "");
     }
     request->action = mirror_action_name(MIRROR_CREATE);
     request->source = connection->source;
@@ -197,6 +205,9 @@ static int create_mirror(struct reversal *r, const struct connection *connection
     rv = reversal_check_source(r, seen->source_cluster);
     if (rv == EXIT_OK) {
         rv = prerequisites_check_mirror(r, seen);
+    }
+    if (rv == EXIT_OK && r->old->registry[0] != '\0' && request->registry == NULL) {
+        rv = find_registry(r, connection, seen, request);
     }
     if (rv == EXIT_OK) {
         rv = prerequisites_check_diverged(r);

@@ -37,7 +37,7 @@ struct reverse_args {
     {"source-config", 0, ARG_TEXT, offsetof(struct reverse_args, connection.file), "FILE",                             \
      "a Kafka client's .properties file for them: addresses, TLS and SASL"},                                           \
     {"registry", 0, ARG_TEXT, offsetof(struct reverse_args, connection.registry), "URL",                               \
-     "its schema registry, which is its HTTP port; needed if the promoted mirror copied schemas"},                     \
+     "its schema registry, if that is not the HTTP port that it names itself"},                                        \
     {"keep-both-keys", 0, ARG_FLAG, offsetof(struct reverse_args, keep_both_keys), NULL,                               \
      "if the clusters' keys of encrypted fields conflict, copy them to new subjects and go on"},                       \
     {"save", 0, ARG_TEXT, offsetof(struct reverse_args, save), "FILE",                                                 \
@@ -102,7 +102,7 @@ int prerequisites_check_diverged(const struct reversal *r); /* such records can 
 int prerequisites_explain_wait(const struct reversal *r, const char *topic);
 int prerequisites_check_mirror(const struct reversal *r, const Cairn__Native__CheckMirrorResponse *seen);
 /* Adds the schemas, ACLs and members of roles that only this cluster has to @missing, in words, as keys. The value is
- * true for a mirrored topic's subject that the mirror should have copied. */
+ * false for a subject that is not named after a mirrored topic. */
 int prerequisites_find_missing(struct reversal *r, json_t *missing);
 
 /* missing_records.c: sets @missing for each of @n partitions in which the log of @other starts after records that

@@ -9,6 +9,7 @@
 #include "client/cli/mirror/exporter.h"
 #include "client/cli/schemas/registry.h"
 #include "proto/api/mirror_merge.h"
+#include "proto/base/address.h"
 #include "proto/base/base64.h"
 #include "proto/base/http_policy.h"
 #include "proto/native/merge.h"
@@ -479,4 +480,45 @@ int schemas_set_registry(const struct registry_source *registry, Cairn__Native__
         fprintf(stderr, "cairn: the URL of the source's schema registry is not valid\n");
     }
     return ok ? EXIT_OK : EXIT_FAILED;
+}
+
+static char *text_of(ProtobufCBinaryData bytes)
+{
+    return bytes.len > 0 ? strndup((const char *)bytes.data, bytes.len) : NULL;
+}
+
+/* HTTP sends the password itself, which SCRAM does not. */
+static bool exposes_password(const char *url)
+{
+    if (strncmp(url, "http://", strlen("http://")) != 0) {
+        return false;
+    }
+    const char *address = url + strlen("http://");
+    bool is_number = address[0] == '[' || address[strspn(address, "0123456789.:")] == '\0';
+    return !(is_number && address_is_local(address)) && strncmp(address, "localhost:", strlen("localhost:")) != 0;
+}
+
+int schemas_set_named_registry(const struct connection *connection, const Cairn__Native__CheckMirrorResponse *seen,
+                               Cairn__Native__ChangeMirrorRequest *request)
+{
+    static const Cairn__Native__MirrorSecrets none = CAIRN__NATIVE__MIRROR_SECRETS__INIT;
+    const Cairn__Native__MirrorSecrets *secrets = connection->secrets != NULL ? connection->secrets : &none;
+    ProtobufCBinaryData password = secrets->sasl_password;
+    struct connection copies = {0};
+    struct registry_source *registry = &copies.registry;
+
+    if (seen->registry[0] == '\0' || secrets->oauth != NULL || (password.len > 0 && exposes_password(seen->registry))) {
+        return EXIT_OK;
+    }
+    if (password.len > 0 && asprintf(&registry->credentials, "%s:%.*s", connection->source->sasl_user,
+                                     (int)password.len, (const char *)password.data) < 0) {
+        return mirrors_fail("out of memory");
+    }
+    registry->url = strdup(seen->registry);
+    registry->ca_pem = connection->source->ca_pem[0] != '\0' ? strdup(connection->source->ca_pem) : NULL;
+    registry->certificate_pem = text_of(secrets->certificate_pem);
+    registry->key_pem = text_of(secrets->key_pem);
+    int rv = schemas_set_registry(registry, request);
+    connection_close(&copies);
+    return rv;
 }

@@ -16,5 +16,9 @@ int schemas_find_shared_version(struct cli *cli, const char *records, bool *foun
 bool schemas_warn_of_own_registry(struct cli *cli, const struct registry_source *registry);
 /* Has the nodes go on copying from @registry, or stop if it has no URL. Returns as above. */
 int schemas_set_registry(const struct registry_source *registry, Cairn__Native__ChangeMirrorRequest *request);
+/* Has the nodes copy from the registry that a Cairn source has named in @seen, with the login and the certificates of
+ * @connection. Does nothing if there is none, or if the password would be exposed. Returns as above. */
+int schemas_set_named_registry(const struct connection *connection, const Cairn__Native__CheckMirrorResponse *seen,
+                               Cairn__Native__ChangeMirrorRequest *request);
 
 #endif

@@ -250,8 +250,8 @@ static int check_missing(struct switchover *s, size_t *n_warnings)
     }
     if (rv == EXIT_OK && is_needed) {
         return mirrors_fail(
-            "records of mirrored topics could not be decoded on the standby. Allow its mirror's user Read and "
-            "DescribeConfigs on these subjects here; or run \"cairn mirror alter --no-registry\" there");
+            "nothing was changed, because the standby lacks ACLs or schemas. Its mirror must copy them, "
+            "and needs the permissions that \"cairn mirror check\" names there");
     }
     return rv;
 }
@@ -262,7 +262,7 @@ static int check_clients(struct switchover *s)
     const MirrorReadiness *report = s->r.old->readiness;
     size_t n = 0;
 
-    if ((s->r.args.strict || s->missing != NULL) && !readiness_is_newer(report, s->since_ns)) {
+    if (!readiness_is_newer(report, s->since_ns)) {
         s->state.readiness = READINESS_WAITING;
         return EXIT_OK;
     }

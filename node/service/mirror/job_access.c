@@ -2,7 +2,8 @@
  *
  * With spec.sync_acls or spec.sync_quotas, each round adds and removes items. A copied item carries the mirror's id, so
  * the items that were made here stay. With spec.copy_acls, one round adds rules and clears the request; later rounds
- * only report the rules that cannot be copied. With neither, a round every minute warns if the source has rules. */
+ * only report the rules that cannot be copied. With neither, a round every minute warns if the source has rules. Rules
+ * of a Cairn source that this cluster lacks always stop a promotion. */
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -177,6 +178,38 @@ static void take_rule(struct mirror_round *round, const struct kafka_describe_ac
     }
 }
 
+/* Not the rules of the mirror's own user, and not those for topics that stay at the source. */
+static bool is_needed(const struct mirror_round *round, const Acl *rule)
+{
+    const char *own_user = round_mirror(round)->spec->source->sasl_user;
+    bool applies = rule->resource != ACL_TOPIC;
+
+    for (uint32_t i = 0; i < round->n_topics && !applies; i++) {
+        applies = acl_covers_name(rule, round->topics[i].name);
+    }
+    return applies && !metadata_mirror_skips_rule(rule) && (own_user[0] == '\0' || strcmp(rule->user, own_user) != 0);
+}
+
+static void block_if_lacking(struct mirror_round *round)
+{
+    const struct access_copy *c = round->state;
+    size_t n = 0;
+
+    for (size_t i = 0; i < c->source.n; i++) {
+        const Acl *rule = (const Acl *)c->source.items[i];
+        n += round_find_access(round, ACCESS_ACLS, rule) == NULL && is_needed(round, rule);
+    }
+    for (size_t i = 0; i < c->members.n; i++) {
+        n += round_find_access(round, ACCESS_MEMBERS, c->members.items[i]) == NULL;
+    }
+    if (n > 0) {
+        struct mirror_note *note = round_block(round, MIRROR_SYNC_OFF, NULL, -1,
+                                               "the standby lacks %zu of the primary's ACLs and role members", n);
+        mirror_note_needs_operator(note);
+        mirror_note_set_remedy(note, "run \"cairn mirror alter %s --sync-acls\"", round_mirror(round)->spec->name);
+    }
+}
+
 /* The job rests between two counts, so that no promotion waits for them. */
 static void finish_count(struct mirror_round *round)
 {
@@ -217,7 +250,10 @@ static void rules_received(struct task *task, struct mirror_request *request)
     int16_t error_code = request->error == 0 ? m->error_code : 0;
     size_t n = 0;
 
-    if (c->counts && (request->error != 0 || error_code != 0)) {
+    bool is_cairn = mirror_source_is_cairn(round_mirror(round)->spec);
+    if (c->counts && is_cairn && request->error != 0) {
+        round_keep_notes(round, MIRROR_SYNC_OFF);
+    } else if (c->counts && (request->error != 0 || error_code != 0)) {
         c->count_pause_ms = error_code != 0 ? JOB_NEVER : COUNT_PAUSE_MS; /* a broker logs each refusal */
         return;
     }
@@ -233,7 +269,7 @@ static void rules_received(struct task *task, struct mirror_request *request)
     }
     c->removes = make_list(round, &c->source, n) && c->syncs;
     c->with_subjects = m->with_subjects;
-    if (m->roles_claim.length >= 0 && make_list(round, &c->members, (size_t)m->members_count) && !c->counts) {
+    if (m->roles_claim.length >= 0 && make_list(round, &c->members, (size_t)m->members_count)) {
         c->members.n = source_roles_take_members(round, m, c->members.items);
     }
     for (int32_t i = 0; i < m->resources_count; i++) {
@@ -246,6 +282,11 @@ static void rules_received(struct task *task, struct mirror_request *request)
         source_roles_compare(round, m, c->source.items, c->source.n);
         note_service_names(round);
     }
+}
+
+static bool follows(const struct metadata_topic *t, int64_t wall_ms)
+{
+    return topic_follows(&t->mirroring);
 }
 
 static void read_rules(struct task *task)
@@ -273,8 +314,9 @@ static void read_rules(struct task *task)
                               .once = mirror->spec->copy_acls,
                               .count_pause_ms = COUNT_PAUSE_MS,
                               .spec_revision = mirror->spec_revision};
-    c->counts = !c->syncs && !c->once && !mirror->spec->acls_copied && mirror_syncs(mirror);
-    round_list_topics(round, "acls_not_copied", NULL);
+    c->counts = !c->syncs && !c->once && mirror_syncs(mirror) &&
+                (!mirror->spec->acls_copied || mirror_source_is_cairn(mirror->spec));
+    round_list_topics(round, "acls_not_copied", c->counts ? follows : NULL);
     round_start(round, c->syncs || c->once || c->counts || (mirror->spec->acls_copied && mirror_syncs(mirror)));
     if (!round->job->ended) {
         *all = standard;
@@ -513,6 +555,11 @@ static void compare(struct task *task)
     struct mirror_round *round = task->state;
     struct access_copy *c = round->state;
 
+    if (c->counts && c->source.items != NULL && mirror_source_is_cairn(round_mirror(round)->spec)) {
+        block_if_lacking(round);
+        job_end_round(task);
+        return;
+    }
     if (c->counts) {
         finish_count(round);
         return;

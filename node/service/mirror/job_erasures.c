@@ -13,31 +13,24 @@
 
 #define TOPICS_AT_ONCE 100 /* each list can have 30 kB */
 #define KAFKA_RESOURCE_TOPIC 2
+#define REMEDY                                                                                                         \
+    "repeat \"cairn erase key\" with those keys on %sthe standby, and run \"cairn erase now --until unreadable\" "     \
+    "there"
 
 static void compare_topic(struct mirror_round *round, const struct metadata_topic *t, const ErasedKeys *source)
 {
-    const struct erased_keys_side sides[] = {{"the primary", source, 0},
-                                             {"the standby", t->erased_keys, t->mirroring.complete_ms}};
+    const struct erased_keys_side primary = {"the primary", source, 0};
+    const struct erased_keys_side standby = {"the standby", t->erased_keys, t->mirroring.complete_ms};
     char text[ERASED_KEYS_TEXT_SIZE];
 
-    for (size_t i = 0; i < 2; i++) {
-        if (erased_keys_missing(t->name, sides[i], sides[1 - i], text)) {
-            mirror_note_set_remedy(round_note(round, "erasure_missing", t->name, -1, "%s", text),
-                                   "repeat \"cairn erase key\" with those keys on %sthe standby, and run \"cairn erase "
-                                   "now --until unreadable\" there",
-                                   i == 0 ? "" : "the primary and then on ");
-        }
+    if (erased_keys_missing(t->name, primary, standby, text)) {
+        struct mirror_note *note = round_block(round, "erasure_missing", t->name, -1, "%s", text);
+        mirror_note_needs_operator(note);
+        mirror_note_set_remedy(note, REMEDY, "");
     }
-}
-
-/* A round begins with the notes of the last comparison, which stay if the source does not respond. */
-static void drop_earlier_notes(struct mirror_notes *notes, const char *topic)
-{
-    for (uint32_t i = notes->n; i-- > 0;) {
-        if (strcmp(notes->items[i].code, "erasure_missing") == 0 && strcmp(notes->items[i].topic, topic) == 0) {
-            notes->n--;
-            memmove(notes->items + i, notes->items + i + 1, (notes->n - i) * sizeof *notes->items);
-        }
+    if (erased_keys_missing(t->name, standby, primary, text)) {
+        mirror_note_set_remedy(round_note(round, "erasure_missing", t->name, -1, "%s", text), REMEDY,
+                               "the primary and then on ");
     }
 }
 
@@ -46,10 +39,14 @@ static void keys_received(struct task *task, struct mirror_request *request)
     const struct kafka_describe_configs_response *m = request->response;
     struct mirror_round *round = task->state;
     const struct metadata_fsm *metadata = service_metadata(round->service);
-    const char *obstacle = request->error != 0 ? request->text : NULL;
+    const char *obstacle = NULL;
     char limit[ERRMSG_SIZE];
 
-    for (int32_t i = 0; request->error == 0 && i < m->results_count; i++) {
+    if (request->error != 0) {
+        round_wait(round, NULL, -1, "the erasures of keys could not be compared: %s", request->text);
+        return;
+    }
+    for (int32_t i = 0; i < m->results_count; i++) {
         const struct kafka_describe_configs_response_result *r = &m->results[i];
         const struct job_topic *known = round_find_topic(round, r->resource_name);
         const struct metadata_topic *t = known != NULL ? metadata_fsm_topic(metadata, &known->id) : NULL;
@@ -59,7 +56,7 @@ static void keys_received(struct task *task, struct mirror_request *request)
             source = cairn__native__erased_keys__unpack(NULL, (size_t)r->erased_keys.length, r->erased_keys.data);
         }
         if (known != NULL && (r->error_code == 0 || known->source == JOB_SOURCE_GONE)) {
-            drop_earlier_notes(&round->notes, known->name);
+            round_drop_notes(round, "erasure_missing", known->name);
         }
         if (r->error_code != 0) {
             obstacle = kafka_error_name(r->error_code);

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "node/fsm/metadata/topic_config.h"
+#include "node/service/admin/mirror_ownership.h"
 #include "node/service/mirror/mirror_secrets.h"
 #include "node/service/mirror/source_check.h"
 #include "proto/kafka/kafka_error.h"
@@ -316,6 +317,7 @@ static void metadata_received(struct task *task, struct mirror_request *request)
         return;
     }
     c->response->source_cluster = strdup(text_of(m->cluster_id, id, sizeof id));
+    c->response->source_is_cairn = mirror_source_is_cairn(&(Cairn__Native__MirrorSpec){.source_cluster_id = id});
     c->response->brokers = (uint32_t)m->brokers_count;
     c->verdicts = task_alloc(task, (size_t)m->topics_count, sizeof *c->verdicts);
     c->topics = task_alloc(task, (size_t)m->topics_count, sizeof *c->topics);

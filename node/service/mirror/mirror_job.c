@@ -73,6 +73,32 @@ void round_copy_note(struct mirror_round *round, const struct mirror_note *note)
     }
 }
 
+void round_keep_notes(struct mirror_round *round, const char *code)
+{
+    const struct mirror_notes *last = &((const struct mirror_job *)round->state)->notes;
+
+    for (uint32_t i = 0; !round->job->ended && i < last->n && round->notes.n < round->notes_max / 2; i++) {
+        const struct mirror_note *note = &last->items[i];
+        bool applies = note->topic[0] == '\0' || round_find_topic(round, kafka_string(note->topic)) != NULL;
+        struct mirror_note *copy = applies && strcmp(note->code, code) == 0 ? new_note(round) : NULL;
+        if (copy != NULL) {
+            *copy = *note;
+        }
+    }
+}
+
+void round_drop_notes(struct mirror_round *round, const char *code, const char *topic)
+{
+    struct mirror_notes *notes = &round->notes;
+
+    for (uint32_t i = notes->n; i-- > 0;) {
+        if (strcmp(notes->items[i].code, code) == 0 && (topic == NULL || strcmp(notes->items[i].topic, topic) == 0)) {
+            notes->n--;
+            memmove(notes->items + i, notes->items + i + 1, (notes->n - i) * sizeof *notes->items);
+        }
+    }
+}
+
 void mirror_note_set_remedy(struct mirror_note *note, const char *format, ...)
 {
     va_list args;

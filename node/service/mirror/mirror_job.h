@@ -68,7 +68,6 @@ struct mirror_job {
     struct mirror_notes notes; /* of the last round, or as round_show_notes() left them */
     uint64_t compared_ms;      /* when the last round began that has reached its end; 0: there was none */
     struct http_pacer pacer;   /* see source_registry.c */
-    bool source_lacks_schemas; /* only the job mirror_readiness knows */
 };
 
 /* The state of a round. What it points at is in its memory. */
@@ -142,6 +141,10 @@ struct mirror_note *round_block(struct mirror_round *round, const char *code, co
 void round_fail(struct mirror_round *round, const char *topic, int32_t partition, const char *format, ...)
     __attribute__((format(printf, 4, 5)));
 void round_copy_note(struct mirror_round *round, const struct mirror_note *note); /* of another round */
+/* What this cluster lacks matters most when the source is lost. So a round can begin with the last round's notes of
+ * @code, and drop them when the source has responded. @topic NULL: those of all topics. */
+void round_keep_notes(struct mirror_round *round, const char *code);
+void round_drop_notes(struct mirror_round *round, const char *code, const char *topic);
 /* Both do nothing if @note is NULL. */
 void mirror_note_set_remedy(struct mirror_note *note, const char *format, ...) __attribute__((format(printf, 2, 3)));
 void mirror_note_needs_operator(struct mirror_note *note);

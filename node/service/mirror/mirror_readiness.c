@@ -6,6 +6,7 @@
 #include <sys/param.h>
 #include <xxhash.h>
 
+#include "node/fsm/metadata/cluster_config.h"
 #include "node/fsm/metadata/metadata_erasure.h"
 #include "node/service/mirror/mirror_admin.h"
 #include "node/service/mirror/mirror_remedies.h"
@@ -64,6 +65,7 @@ static const struct meaning {
     {"erasure_missing", WARNS, ""},
     {"erasure_pending", WARNS, ""},
     {"erasures_not_compared", PASSES, ""},
+    {MIRROR_LESS_PROTECTED, NEEDS_OPERATOR, ""},
     {"security_hidden", WARNS, ""},
     {"security_differs", WARNS, "set it here as at the source, unless the difference is intended"},
     {"users_missing", WARNS, "passwords are not copied: run \"cairn user create\" here"},
@@ -79,7 +81,8 @@ static const struct meaning {
     {"not_authorized", RETRIED, "correct the credentials or permissions that \"cairn mirror check\" names"},
     {"source_unreachable", RETRIED, "restore the connection to the source; if it is lost, promote with --force"},
     {"mirror_paused", RETRIED, "run \"cairn mirror resume\""},
-    {"acls_not_copied", RETRIED, "correct it at the source, or give up the ACLs with \"cairn mirror alter --no-acls\""},
+    {"acls_not_copied", RETRIED,
+     "correct it at the source, or stop copying ACLs with \"cairn mirror alter --no-acls\""},
 };
 
 static struct meaning meaning_of(const struct mirror_note *note)
@@ -196,6 +199,31 @@ static void take_denied_write(void *collector, const struct mirror_note *note)
     c->take(c, note);
 }
 
+/* With a deadline, an accepted request waits for the next round, and the source may have had its own already. */
+static void collect_pending_erasures(struct collector *c)
+{
+    const struct metadata_fsm *m = service_metadata(c->service);
+    const struct metadata_erasure *e = metadata_fsm_erasure(m);
+    bool is_hurried = e->newest.hurried && e->disks.id < e->newest.id;
+    bool waits = cluster_config_number(m, CLUSTER_CONFIG_ERASE_DEADLINE_MS) != 0 && !is_hurried;
+    struct mirror_note note = {.code = "erasure_pending", .partition = -1, .blocks = true, .needs_operator = waits};
+
+    for (uint32_t i = 0; i < e->n_results; i++) {
+        struct uuid id;
+        memcpy(&id, e->results[i]->topic_id.data, sizeof id);
+        const struct metadata_topic *t = erasure_results_is_first(e, i, UINT64_MAX) ? metadata_fsm_topic(m, &id) : NULL;
+        if (t != NULL && t->mirroring.mirror == c->mirror && topic_follows(&t->mirroring)) {
+            (void)snprintf(note.topic, sizeof note.topic, "%s", t->name);
+            (void)snprintf(
+                note.text, sizeof note.text,
+                "erased keys of %s stay readable on the standby until its next round, or until \"cairn erase "
+                "now --until unreadable\" has run there",
+                t->name);
+            c->take(c, &note);
+        }
+    }
+}
+
 static void add_to_round(struct collector *c, const struct mirror_note *note)
 {
     struct mirror_round *round = c->data;
@@ -217,6 +245,7 @@ void mirror_readiness_add_other_jobs(struct mirror_round *round, uint64_t since_
 
     assert(round->job->kind == &mirror_promotion_job);
     collect_other_jobs(&c);
+    collect_pending_erasures(&c);
     mirror_list_denied_writes(c.service, c.mirror, false, take_denied_write, &c);
 }
 
@@ -278,29 +307,6 @@ static void collect_reversing(struct collector *c)
         const struct metadata_topic *t = list_entry(pos, struct metadata_topic, link);
         if (t->mirroring.mirror == c->mirror && t->mirroring.state == MIRROR_REVERSING) {
             (void)snprintf(note.topic, sizeof note.topic, "%s", t->name);
-            c->take(c, &note);
-        }
-    }
-}
-
-/* With a deadline, an accepted request waits for the next round, and the source may have had its own already. */
-static void collect_pending_erasures(struct collector *c)
-{
-    const struct metadata_fsm *m = service_metadata(c->service);
-    const struct metadata_erasure *e = metadata_fsm_erasure(m);
-    struct mirror_note note = {.code = "erasure_pending", .partition = -1};
-
-    for (uint32_t i = 0; i < e->n_results; i++) {
-        struct uuid id;
-        memcpy(&id, e->results[i]->topic_id.data, sizeof id);
-        const struct metadata_topic *t = erasure_results_is_first(e, i, UINT64_MAX) ? metadata_fsm_topic(m, &id) : NULL;
-        if (t != NULL && t->mirroring.mirror == c->mirror && topic_follows(&t->mirroring)) {
-            (void)snprintf(note.topic, sizeof note.topic, "%s", t->name);
-            (void)snprintf(
-                note.text, sizeof note.text,
-                "erased keys of %s stay readable on the standby until its next round, or until \"cairn erase "
-                "now --until unreadable\" has run there",
-                t->name);
             c->take(c, &note);
         }
     }
@@ -395,26 +401,15 @@ static bool follows(const struct metadata_topic *t, int64_t wall_ms)
     return topic_follows(&t->mirroring);
 }
 
-/* They matter most when the source is lost, so they stay until job_compare_erasures() has a response for the topic. */
-static void keep_missing_erasures(struct mirror_round *round)
-{
-    const struct mirror_notes *last = &((const struct mirror_job *)round->state)->notes;
-
-    for (uint32_t i = 0; !round->job->ended && i < last->n && round->notes.n < READINESS_NOTES_MAX / 2; i++) {
-        if (strcmp(last->items[i].code, "erasure_missing") == 0 &&
-            round_find_topic(round, kafka_string(last->items[i].topic)) != NULL) {
-            round_copy_note(round, &last->items[i]);
-        }
-    }
-}
-
 static void list_topics(struct task *task)
 {
     struct mirror_round *round = task->state;
 
     round->notes_max = READINESS_NOTES_MAX;
     round_list_topics(round, "comparison_failed", follows);
-    keep_missing_erasures(round);
+    round_keep_notes(round, "erasure_missing");
+    round_keep_notes(round, MIRROR_LESS_PROTECTED);
+    round_keep_notes(round, MIRROR_SYNC_OFF);
     round_start(round, round->n_topics > 0 && !round_mirror(round)->spec->paused);
 }
 
@@ -437,8 +432,6 @@ static const struct job_step steps[] = {
     {"list_topics", list_topics},
     MIRROR_COMPARISON_STEPS,
     {"find_missing_offsets", find_missing_offsets},
-    {"compare_security", job_compare_security},
-    {"compare_erasures", job_compare_erasures},
     {0},
 };
 

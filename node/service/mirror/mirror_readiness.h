@@ -10,6 +10,7 @@
 #define CAIRN_SERVICE_MIRROR_READINESS_H
 
 #include "node/service/mirror/job_groups.h"
+#include "proto/kafka/messages/describe_acls.h"
 #include "proto/native/mirror_calls.pb-c.h"
 
 #define READINESS_NOTES_MAX 2000
@@ -18,8 +19,11 @@ task_hook job_find_stopped;        /* job_positions.c: first, because it needs n
 task_hook job_check_visibility;    /* job_visibility.c: whether the source hides groups or topics */
 task_hook job_compare;             /* job_compare.c: records, transactions and group members */
 task_hook job_compare_local_state; /* job_local_state.c: offsets that were committed here */
-task_hook job_compare_security;    /* job_security.c: users and security settings; not for the promotion */
-task_hook job_compare_erasures;    /* job_erasures.c: erased keys; likewise */
+task_hook job_compare_security;    /* job_security.c: users, protection and schemas */
+task_hook job_compare_erasures;    /* job_erasures.c: erased keys */
+
+/* Asks a Cairn source for its security settings. @with_schemas: also for the schemas that its registry would show. */
+struct kafka_describe_acls_request mirror_security_request(bool with_schemas);
 
 /* The job mirror_readiness runs them for all topics that follow, and the promotion for its own. */
 /* clang-format off */
@@ -34,7 +38,9 @@ task_hook job_compare_erasures;    /* job_erasures.c: erased keys; likewise */
     {"read_positions", job_read_positions},                                                                            \
     {"compare_local_state", job_compare_local_state},                                                                  \
     {"compare_retries", job_compare_retries},                                                                          \
-    {"compare", job_compare}
+    {"compare", job_compare},                                                                                          \
+    {"compare_security", job_compare_security},                                                                        \
+    {"compare_erasures", job_compare_erasures}
 /* clang-format on */
 
 /* For the promotion: adds the other jobs' notes that concern @round's topics. A job whose last round began before

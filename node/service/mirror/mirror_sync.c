@@ -33,10 +33,9 @@ const bool *round_select_groups(struct mirror_round *round, const char *const *n
 bool mirror_misses_schemas(const struct service *s, const struct metadata_mirror *mirror, struct mirror_note *note)
 {
     const struct metadata_fsm *m = service_metadata(s);
-    bool needed = mirror_source_is_cairn(mirror->spec);
-    const struct mirror_job *readiness = mirror_job_state(s, &mirror_readiness_job, mirror);
+    bool needed = false;
 
-    if (mirror->spec->registry != NULL || (readiness != NULL && readiness->source_lacks_schemas)) {
+    if (mirror->spec->registry != NULL || mirror_source_is_cairn(mirror->spec)) {
         return false;
     }
     list_for_each (pos, metadata_fsm_topics(m)) {

@@ -17,9 +17,10 @@
 
 #define MIRROR_SYNC_DIFFERS "differs_from_source" /* the code of a difference that is harmless or intended */
 #define MIRROR_RECORDS_WILL_EXPIRE "records_will_expire"
-/* Warnings of the readiness report. They neither stop a promotion nor become findings. */
+#define MIRROR_LESS_PROTECTED "less_protected"
+/* Warnings of the readiness report, which do not become findings. */
 #define MIRROR_SYNC_LOCAL "local_difference" /* see local_changes.h and local_items.h */
-#define MIRROR_SYNC_OFF "not_synced"         /* the mirror lacks the option that copies something */
+#define MIRROR_SYNC_OFF "not_synced"         /* ACLs or schemas are not copied; it blocks if the source is Cairn */
 #define MIRROR_FALSE_WILDCARD "acl_false_wildcard"
 
 /* Whether the jobs may change anything now. A forced promotion can end that in the middle of a round. */
@@ -33,7 +34,7 @@ void mirror_json_release(void *json); /* for task_own() */
 /* For each name, whether the mirror copies that group. NULL: the round has ended. */
 const bool *round_select_groups(struct mirror_round *round, const char *const *names, uint32_t n);
 
-/* False: there is no reason to warn that @mirror copies no schemas. */
+/* Whether to warn that @mirror copies no schemas. Those of a Cairn source are compared instead (job_security.c). */
 bool mirror_misses_schemas(const struct service *s, const struct metadata_mirror *mirror, struct mirror_note *note);
 
 /* ---- job_retries.c ---- */

@@ -10,6 +10,7 @@
 #include "node/service/mirror/source_support.h"
 #include "node/service/service_internal.h"
 #include "proto/api/mirror_merge.h"
+#include "proto/kafka/messages/describe_acls.h"
 #include "proto/kafka/messages/describe_groups.h"
 #include "proto/kafka/messages/describe_log_dirs.h"
 #include "proto/kafka/messages/list_groups.h"
@@ -56,6 +57,7 @@ struct source_check {
         struct kafka_describe_configs_request configs;
         struct kafka_describe_log_dirs_request log_dirs;
         struct kafka_describe_groups_request described;
+        struct kafka_describe_acls_request security;
         struct topic_probe probe;
     } body;
     struct kafka_describe_configs_request_resource resources[BATCH];

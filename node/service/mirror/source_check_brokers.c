@@ -1,5 +1,6 @@
 /* The part of "cairn mirror check" that sends each broker ApiVersions, DescribeLogDirs, ListGroups, and DescribeGroups
  * and DescribeConfigs for its groups. So every advertised address is tried too. */
+#include "node/service/mirror/mirror_readiness.h"
 #include "node/service/mirror/source_check.h"
 #include "proto/kafka/kafka_error.h"
 
@@ -187,6 +188,31 @@ static void versions_listed(struct task *task, struct mirror_request *request)
     source_check_send(c, &c->request, KAFKA_API_DESCRIBE_LOG_DIRS, &c->body.log_dirs, log_dirs_described);
 }
 
+static void registry_named(struct task *task, struct mirror_request *request)
+{
+    const struct kafka_describe_acls_response *m = request->response;
+    struct source_check *c = task->state;
+
+    if (request->error == 0 && m->registry_url.length > 0) {
+        c->response->registry = strndup(m->registry_url.data, (size_t)m->registry_url.length);
+        c->out_of_memory |= c->response->registry == NULL;
+    }
+    source_check_conclude(c);
+}
+
+/* Always the first broker's, so that a later check recognizes the URL. */
+static void find_registry(struct source_check *c)
+{
+    if (!c->response->source_is_cairn || source_of(c)->brokers_count == 0) {
+        source_check_conclude(c);
+        return;
+    }
+    c->broker = 0;
+    c->body.security = mirror_security_request(false);
+    c->request.request.version_min = 0; /* the probe has set it */
+    source_check_send(c, &c->request, KAFKA_API_DESCRIBE_ACLS, &c->body.security, registry_named);
+}
+
 static void topics_probed(struct task *task, struct mirror_request *request)
 {
     struct source_check *c = task->state;
@@ -195,7 +221,7 @@ static void topics_probed(struct task *task, struct mirror_request *request)
         NOTE(c, MIRROR_WARNING, "topics_hidden", NULL,
              "The source's user may not describe all topics, so there may be matching topics that would not be copied");
     }
-    source_check_conclude(c);
+    find_registry(c);
 }
 
 void source_check_broker(struct source_check *c)
@@ -207,6 +233,6 @@ void source_check_broker(struct source_check *c)
         topic_probe_prepare(&c->body.probe, &c->request.request);
         source_check_send(c, &c->request, KAFKA_API_METADATA, &c->body.probe.body, topics_probed);
     } else {
-        source_check_conclude(c);
+        find_registry(c);
     }
 }
