@@ -4,6 +4,7 @@ import json
 import pathlib
 import shlex
 import tempfile
+from types import SimpleNamespace
 
 from cluster import Cluster, check, say, wait_until
 from restore import LIMIT_S, Cairn
@@ -141,19 +142,23 @@ def restore_settings(env):
             cairn = started(target, env)
             cairn("user", "create", "own", stdin="another password\n")
             before = settings(cairn)
-            done = cairn.run("restore", "--from", url)
-            check(done.returncode == 0 and "this cluster is open" in done.stderr, f"no warning: {done}")
-            check(settings(cairn) != before, "no settings were restored")
-            cairn("restore", "cancel")
+            socket = f"unix:{target.nodes[1].data_dir}/admin.sock"
+            done = Cairn(env, SimpleNamespace(dir=target.dir, bootstrap=lambda: socket)).run("restore", "--from", url)
+            check(done.returncode == 0 and "so will this cluster" in done.stderr, f"no warning: {done}")
+            as_user(cairn, "root", "a long password", "restore", "cancel")
+            wait_until("the cluster is open again", lambda: cairn.run("topic", "list").returncode == 0, 60)
             check(settings(cairn) == before, f"settings outlive the cancelled restore: {settings(cairn)}")
 
+            cairn("config", "set", "authentication=optional")
             lines = cairn("restore", "--from", url).splitlines()
+            check(settings(cairn) != before, "no settings were restored")
             commands = [shlex.split(line)[1:] for line in lines if line.startswith("  cairn config alter")]
             for words in commands[:-1]:
                 cairn(*words)
-            missing = cairn.json("restore", "status")["missing_configs"]
+            status = cairn.json("restore", "status")
+            missing = status["missing_configs"]
             check(missing == [{"key": "authentication", "value": "required"}], f"still missing: {missing}")
-            cairn("config", "set", "authentication=optional")
+            check("this cluster is open" in status["warnings"][0], f"no warning: {status}")
             as_user(cairn, "root", "a long password", *commands[-1], "--force").check_returncode()
             done = as_user(cairn, "root", "a long password", "restore", "cancel")
             check(done.returncode == 1 and "--keep-settings" in done.stderr, f"the operator is locked out: {done}")

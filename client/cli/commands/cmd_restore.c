@@ -6,6 +6,7 @@
 #include "client/cli/commands/commands.h"
 #include "client/cli/parser/times.h"
 #include "client/cli/restore/restore_call.h"
+#include "client/cli/restore/restore_expiry.h"
 #include "client/cli/restore/restore_losses.h"
 #include "client/cli/restore/restore_notes.h"
 #include "client/cli/restore/restore_print.h"
@@ -57,6 +58,13 @@ static void tell_how_to_follow(void *arg)
     stop_text(". The restore goes on: see cairn restore describe");
 }
 
+/* The restore itself may have closed the cluster to this client. */
+static void tell_of_lost_status(void)
+{
+    (void)fprintf(stderr, "cairn: the restore goes on: see \"cairn restore describe --wait\". If the source required "
+                          "logins, run that as an administrator, or with -b unix:DATA_DIR/admin.sock on a node\n");
+}
+
 /* A node may have died since the job became ready. */
 static bool is_running(const Response *status, uint64_t id, bool until_copied)
 {
@@ -90,6 +98,9 @@ static int follow(struct cli *cli, uint64_t id, Response **status)
         }
     }
     (void)fputs(cli->terminal_err ? "\r\033[K" : "", stderr);
+    if (rv != EXIT_OK) {
+        tell_of_lost_status();
+    }
     if (rv == EXIT_OK && !until_copied && ((*status)->job == NULL || (*status)->job->id != id)) {
         (void)fprintf(stderr, "cairn: the restore was cancelled or finished by another command\n");
         rv = EXIT_FAILED;
@@ -296,7 +307,11 @@ static int run_start(struct cli *cli, const struct command *command, int argc, c
     }
     message_free(plan);
     rv = ask_status(cli, &plan);
-    return rv != EXIT_OK ? rv : show(cli, plan, !args.no_wait);
+    if (rv != EXIT_OK) {
+        tell_of_lost_status();
+        return rv;
+    }
+    return show(cli, plan, !args.no_wait);
 }
 
 const struct command command_restore = {
@@ -419,7 +434,11 @@ struct end_args {
     bool keep_settings;
 };
 
-static const struct arg finish_table[] = {{0}};
+static const struct arg finish_table[] = {
+    {"yes", 'y', ARG_FLAG, offsetof(struct end_args, yes), NULL,
+     "finish even if retention then deletes unread records"},
+    {0},
+};
 static const struct arg cancel_table[] = {
     {"yes", 'y', ARG_FLAG, offsetof(struct end_args, yes), NULL, "do not ask for confirmation"},
     {"keep-settings", 0, ARG_FLAG, offsetof(struct end_args, keep_settings), NULL,
@@ -478,6 +497,7 @@ static int run_end(struct cli *cli, const struct command *command, int argc, cha
         finish ? CAIRN__NATIVE__RESTORE_ACTION__RESTORE_FINISH : CAIRN__NATIVE__RESTORE_ACTION__RESTORE_CANCEL;
     request.keep_settings = args.keep_settings;
     status.losses_max = RESTORE_LOSSES_SHOWN;
+    status.retention = finish && !args.yes;
     rv = EXIT_OK;
     if (!finish) {
         cli_limit(0);
@@ -487,10 +507,12 @@ static int run_end(struct cli *cli, const struct command *command, int argc, cha
     if (rv == EXIT_OK) {
         rv = restore_call(cli, &status, &before);
     }
-    if (rv != EXIT_OK) {
-        return rv;
+    if (rv == EXIT_OK && status.retention) {
+        rv = restore_check_expiry(cli, before);
     }
-    rv = restore_call(cli, &request, &response);
+    if (rv == EXIT_OK) {
+        rv = restore_call(cli, &request, &response);
+    }
     if (rv == EXIT_OK) {
         if (finish) {
             print_finished(cli, before, response);
@@ -507,7 +529,8 @@ const struct command command_restore_finish = {
     .name = "restore finish",
     .summary = "Open the restored topics for writing, and turn on their retention, compaction and retries",
     .examples = "  cairn restore finish\n",
-    .notes = "Retention then deletes records that are too old: `cairn restore describe` shows how many.",
+    .notes = "Retention then deletes records that are too old: `cairn restore describe` shows how many. The command "
+             "refuses if a group has not read them, or if their topic has no group.",
     .args = finish_table,
     .run = run_end,
 };

@@ -53,7 +53,7 @@ void restore_print_missing_configs(const Cairn__Native__RestoreResponse *respons
     bool names_bucket = false;
 
     if (response->n_missing_configs > 0) {
-        printf("\nThe source's cluster configs are not restored. To apply those that differ here:\n");
+        printf("\nThese cluster configs of the source are not restored. To apply them:\n");
     }
     for (enum config_kind kind = 0; kind < CONFIG_KINDS; kind++) {
         size_t printed = 0;

@@ -112,6 +112,15 @@ static void check_field_keys(struct restore_preview *p)
     }
 }
 
+static void check_protection(struct restore_preview *p)
+{
+    char text[RESTORE_TEXT_SIZE];
+
+    if (!restore_is_whole(&p->spec) && restore_exposes_topics(p->task->service, &p->spec, text)) {
+        preview_refuse(p, ERR_REFUSED, "%s", text);
+    }
+}
+
 static void check_gaps(struct restore_preview *p)
 {
     const struct point_expiry *expiry = &p->saved.point->expiry;
@@ -245,6 +254,7 @@ void preview_check_plan(struct restore_preview *p, const struct restore_forecast
     check_keys(p);
     check_gaps(p);
     check_field_keys(p);
+    check_protection(p);
     warn_about_damage(p, forecast);
     restore_note_left_out(p->task->service, &p->saved, &p->spec, &p->notes, &p->response);
     if (p->spec.topic_count == 0) {

@@ -163,7 +163,7 @@ void restore_forecast_close(struct restore_forecast *forecast);
 /* ---- restore_omitted.c: what a restore does not bring ---- */
 
 #define RESTORE_CONFIGS_MAX 1000
-#define RESTORE_WARNINGS_MAX 25
+#define RESTORE_WARNINGS_MAX 26
 
 /* Lists in @spec the cluster configs and mirrors of @saved. Their texts are borrowed. False: out of memory. */
 bool restore_list_omitted(struct task *t, const struct metadata_fsm *saved, Cairn__Native__RestoreSpec *spec);
@@ -175,6 +175,9 @@ struct restore_notes {
     char texts[RESTORE_WARNINGS_MAX][RESTORE_TEXT_SIZE];
 };
 /* Adds to @response the configs of @spec that this cluster lacks, and warnings. */
+/* Whether single topics would be open here, although the source protected them and nobody has chosen that. */
+bool restore_exposes_topics(const struct service *s, const Cairn__Native__RestoreSpec *spec,
+                            char text[RESTORE_TEXT_SIZE]);
 void restore_note_omitted(const struct service *s, const Cairn__Native__RestoreSpec *spec, struct restore_notes *notes,
                           Cairn__Native__RestoreResponse *response);
 /* Adds warnings about the topics that damage or --exclude leaves out, and about roles that tokens do not give here. */
@@ -297,6 +300,7 @@ struct restore_step {
 /* Each returns RESTORE_PROPOSED, 0 if it has only moved the cursor, or an error with a text. */
 int restore_next_schemas(struct restore_step *step) MUST_USE;
 int restore_next_access(struct restore_step *step) MUST_USE;
+int restore_next_protection(struct restore_step *step) MUST_USE;
 int restore_next_configs(struct restore_step *step) MUST_USE;
 int restore_next_defaults(struct restore_step *step) MUST_USE;
 int restore_next_topic(struct restore_step *step) MUST_USE;

@@ -12,43 +12,27 @@
 #include "node/fsm/metadata/queue_rules.h"
 #include "node/fsm/metadata/schedule_routes.h"
 #include "node/service/access/rule_warnings.h"
+#include "node/service/access/security_settings.h"
 #include "node/service/access/token_roles.h"
 #include "node/service/restore/restore_internal.h"
+#include "node/service/restore/restore_protection.h"
+#include "node/service/service_guard.h"
 #include "raft/bucket/read/point_search.h"
 
-/* The configs that protect the restored records. */
-static const struct protection {
-    enum cluster_config all;
-    enum cluster_config listener;
-    const char *strict;
-    const char *source_did;
-    const char *risk;
-} protections[] = {
-    {CLUSTER_CONFIG_AUTHENTICATION, CLUSTER_CONFIG_LISTENER_AUTHENTICATION, "required", "required authentication",
-     "this cluster is open: clients can connect without logging in"},
-    {CLUSTER_CONFIG_AUTHORIZATION, CLUSTER_CONFIG_LISTENER_AUTHORIZATION, "enforce", "enforced its ACLs",
-     "this cluster does not: every client can read the restored topics"},
-};
-#define PROTECTIONS (sizeof protections / sizeof protections[0])
-
-static bool is_protection(const char *key)
+static bool is_omitted(const struct service *s, const Cairn__Native__RestoreSpec *spec, const char *key)
 {
-    enum cluster_config id = cluster_config_find(key, NULL);
-    bool found = false;
-
-    for (size_t i = 0; i < PROTECTIONS; i++) {
-        found = found || id == protections[i].all || id == protections[i].listener;
+    if (restore_is_whole(spec) && restore_brings_protection(service_metadata(s), key)) {
+        return false;
     }
-    return found;
+    return !restore_brings_config(s, key) && cluster_config_find(key, NULL) != CLUSTER_CONFIG_BUCKET_KEY_FINGERPRINT;
 }
 
 static void list_configs(const struct service *s, const struct metadata_fsm *saved, bool protecting,
                          Cairn__Native__RestoreConfig *items, Cairn__Native__RestoreSpec *spec)
 {
     cluster_config_for_each (setting, saved) {
-        if (spec->n_source_configs < RESTORE_CONFIGS_MAX && !restore_brings_config(s, setting->key) &&
-            cluster_config_find(setting->key, NULL) != CLUSTER_CONFIG_BUCKET_KEY_FINGERPRINT &&
-            is_protection(setting->key) == protecting) {
+        if (spec->n_source_configs < RESTORE_CONFIGS_MAX && is_omitted(s, spec, setting->key) &&
+            (restore_protection_of(setting->key) != NULL) == protecting) {
             Cairn__Native__RestoreConfig *item = &items[spec->n_source_configs];
             cairn__native__restore_config__init(item);
             item->key = (char *)(uintptr_t)setting->key;
@@ -91,23 +75,50 @@ void restore_warn(struct restore_notes *notes, Cairn__Native__RestoreResponse *r
     notes->warnings[response->n_warnings++] = text;
 }
 
+/* What is in force counts, because a port can require logins without any config. @listener "": on some port. */
+static bool is_strict_here(const struct service *s, const struct restore_protection *p, const char *listener)
+{
+    bool of_logins = p->all == CLUSTER_CONFIG_AUTHENTICATION;
+
+    if (listener[0] == '\0') {
+        return (security_protection(s) & (of_logins ? PROTECTION_SOME_LOGINS : PROTECTION_SOME_ACLS)) != 0;
+    }
+    if (of_logins) {
+        return guard_authentication(s, listener) == AUTHENTICATION_REQUIRED;
+    }
+    return guard_authorization(s, listener) == AUTHORIZATION_ENFORCE;
+}
+
 /* The source's config that is stricter than this cluster. NULL: there is none. */
 static const Cairn__Native__RestoreConfig *
-lacking_protection(const struct metadata_fsm *m, const Cairn__Native__RestoreSpec *spec, const struct protection *p)
+lacking_protection(const struct service *s, const Cairn__Native__RestoreSpec *spec, const struct restore_protection *p)
 {
     for (size_t i = 0; i < spec->n_source_configs; i++) {
         const Cairn__Native__RestoreConfig *config = spec->source_configs[i];
         char listener[CLUSTER_CONFIG_KEY_SIZE];
         enum cluster_config id = cluster_config_find(config->key, listener);
-        if ((id != p->all && id != p->listener) || strcmp(config->value, p->strict) != 0) {
-            continue;
-        }
-        const char *here = id == p->all ? cluster_config_text(m, id) : cluster_config_of(m, id, listener, p->all);
-        if (strcmp(here, p->strict) != 0) {
+        if ((id == p->all || id == p->listener) && strcmp(config->value, p->strict) == 0 &&
+            !is_strict_here(s, p, listener)) {
             return config;
         }
     }
     return NULL;
+}
+
+bool restore_exposes_topics(const struct service *s, const Cairn__Native__RestoreSpec *spec,
+                            char text[RESTORE_TEXT_SIZE])
+{
+    for (const struct restore_protection *p = restore_protections; p < restore_protections + RESTORE_PROTECTIONS; p++) {
+        const char *key = cluster_config_rows[p->all].rule.key;
+        if (lacking_protection(s, spec, p) != NULL && !is_strict_here(s, p, "") &&
+            cluster_config_if_set(service_metadata(s), p->all) == NULL) {
+            (void)snprintf(text, RESTORE_TEXT_SIZE,
+                           "the source %s, but %s. First run \"cairn config alter %s=%s\", or accept that with %s=off",
+                           p->source_did, p->risk, key, p->strict, key);
+            return true;
+        }
+    }
+    return false;
 }
 
 static void append_name(char names[RESTORE_TEXT_SIZE], const char *name)
@@ -149,8 +160,8 @@ void restore_note_omitted(const struct service *s, const Cairn__Native__RestoreS
             notes->configs[response->n_missing_configs++] = spec->source_configs[i];
         }
     }
-    for (const struct protection *p = protections; p < protections + PROTECTIONS; p++) {
-        const Cairn__Native__RestoreConfig *config = lacking_protection(m, spec, p);
+    for (const struct restore_protection *p = restore_protections; p < restore_protections + RESTORE_PROTECTIONS; p++) {
+        const Cairn__Native__RestoreConfig *config = lacking_protection(s, spec, p);
         if (config != NULL) {
             restore_warn(notes, response, "the source %s, but %s. To change that: cairn config alter %s=%s",
                          p->source_did, p->risk, config->key, config->value);
@@ -286,6 +297,22 @@ static void warn_about_defaults(const struct service *s, const struct restore_sa
     }
 }
 
+static void warn_about_logins(const struct service *s, const struct restore_saved *saved, struct restore_notes *notes,
+                              Cairn__Native__RestoreResponse *response)
+{
+    cluster_config_for_each (setting, saved->metadata) {
+        const struct restore_protection *p = restore_protection_of(setting->key);
+        if (p != NULL && strcmp(setting->value, p->strict) == 0 &&
+            restore_brings_protection(service_metadata(s), setting->key)) {
+            restore_warn(notes, response,
+                         "the source %s, and so will this cluster. To follow and finish the restore, log in as an "
+                         "administrator, or use -b unix:DATA_DIR/admin.sock on a node",
+                         p->source_did);
+            return;
+        }
+    }
+}
+
 void restore_note_left_out(const struct service *s, const struct restore_saved *saved,
                            const Cairn__Native__RestoreSpec *spec, struct restore_notes *notes,
                            Cairn__Native__RestoreResponse *response)
@@ -314,6 +341,9 @@ void restore_note_left_out(const struct service *s, const struct restore_saved *
                      "the source's audit log is not restored, because this cluster keeps its own. To get a copy, "
                      "restore once more after the finish, with --cluster %s --topic %s --as old-audit",
                      uuid_format(&cluster, id), METADATA_AUDIT_TOPIC);
+    }
+    if (restore_is_whole(spec)) {
+        warn_about_logins(s, saved, notes, response);
     }
     warn_about_defaults(s, saved, spec, notes, response);
     warn_about_following(saved, spec, notes, response);

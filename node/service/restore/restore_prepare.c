@@ -203,6 +203,12 @@ static void store_access(struct task *t)
     propose_next(t, restore_next_access, true);
 }
 
+/* After the users, so that an administrator can log in, and before anything that ACLs protect. */
+static void store_protection(struct task *t)
+{
+    propose_next(t, restore_next_protection, true);
+}
+
 static void store_offsets(struct task *t)
 {
     propose_next(t, next_offsets, false);
@@ -284,9 +290,10 @@ const struct job_kind restore_prepare_job = {
     .steps = (const struct job_step[]){{"open the backup", restore_open_backup},
                                        {"replay the saved metadata", replay_metadata},
                                        {"look for damaged objects", find_cuts},
+                                       {"store users, ACLs and quotas", store_access},
+                                       {"store the security configs", store_protection},
                                        {"store the keys of encrypted fields", store_keys},
                                        {"store schemas", store_schemas},
-                                       {"store users, ACLs and quotas", store_access},
                                        {"store group offsets", store_offsets},
                                        {"store the defaults of topic configs", store_defaults},
                                        {"create topics", create_topics},

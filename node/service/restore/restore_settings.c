@@ -9,6 +9,7 @@
 #include "node/fsm/metadata/metadata_backup.h"
 #include "node/fsm/schema/registry.h"
 #include "node/service/restore/restore_internal.h"
+#include "node/service/restore/restore_protection.h"
 #include "proto/base/sha256.h"
 
 #define BATCH_ITEMS 100
@@ -216,10 +217,54 @@ bool restore_brings_config(const struct service *s, const char *key)
     return is_group_config(s, key) || is_restored_default(s, key);
 }
 
-static int next_configs(struct restore_step *step, bool (*selects)(const struct service *s, const char *key))
+static int propose_configs(struct restore_step *step, struct settings *settings)
 {
     Cairn__Command__MetadataCommand command = CAIRN__COMMAND__METADATA_COMMAND__INIT;
     Cairn__Command__SetConfigs set = CAIRN__COMMAND__SET_CONFIGS__INIT;
+
+    if (settings->n == 0) {
+        return 0;
+    }
+    set.set = settings->pointers;
+    set.n_set = settings->n;
+    command.kind_case = CAIRN__COMMAND__METADATA_COMMAND__KIND_SET_CONFIGS;
+    command.set_configs = &set;
+    return propose_undoable(step, &command);
+}
+
+/* In one command, because afterwards they cannot be told from this cluster's own. */
+int restore_next_protection(struct restore_step *step)
+{
+    const struct metadata_fsm *m = service_metadata(step->task->service);
+    const struct metadata_fsm *saved = step->saved->metadata;
+    struct settings settings = {.n = 0};
+
+    for (const struct restore_protection *p = restore_protections; p < restore_protections + RESTORE_PROTECTIONS; p++) {
+        const char *value = restore_widens_protection(m, saved, p) ? p->strict : cluster_config_if_set(saved, p->all);
+        if (value != NULL && cluster_config_if_set(m, p->all) == NULL) {
+            add_setting(&settings, cluster_config_rows[p->all].rule.key, value);
+        }
+    }
+    cluster_config_for_each (setting, saved) {
+        const struct restore_protection *p = restore_protection_of(setting->key);
+        if (!restore_brings_protection(m, setting->key) ||
+            (p != NULL && cluster_config_find(setting->key, NULL) == p->all)) {
+            continue;
+        }
+        if (settings.n == BATCH_ITEMS) {
+            (void)snprintf(step->text, ERRMSG_SIZE,
+                           "the source has security configs for too many listeners: set authentication and "
+                           "authorization in this cluster, and resume the restore");
+            return ERR_REFUSED;
+        }
+        add_setting(&settings, setting->key, setting->value);
+    }
+    step->cursor.ended = true;
+    return propose_configs(step, &settings);
+}
+
+static int next_configs(struct restore_step *step, bool (*selects)(const struct service *s, const char *key))
+{
     const struct metadata_setting *at =
         step->cursor.begun ? step->cursor.at : cluster_config_first(step->saved->metadata);
     struct settings settings = {.n = 0};
@@ -231,14 +276,7 @@ static int next_configs(struct restore_step *step, bool (*selects)(const struct 
         }
     }
     step->cursor = (struct restore_cursor){.begun = true, .at = at, .ended = at == NULL};
-    if (settings.n == 0) {
-        return 0;
-    }
-    set.set = settings.pointers;
-    set.n_set = settings.n;
-    command.kind_case = CAIRN__COMMAND__METADATA_COMMAND__KIND_SET_CONFIGS;
-    command.set_configs = &set;
-    return propose_undoable(step, &command);
+    return propose_configs(step, &settings);
 }
 
 int restore_next_configs(struct restore_step *step)

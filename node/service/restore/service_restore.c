@@ -229,8 +229,12 @@ static void preview_waited(struct service_wait *wait, int error)
 static void preview(struct service_restore *r)
 {
     char text[ERRMSG_SIZE];
-    int rv = restore_preview_request(r->service, r->request, text);
+    /* The job's status shows it to other users. */
+    int rv = cluster_config_check(service_metadata(r->service), "bucket.endpoint", r->request->endpoint, text);
 
+    if (rv == 0) {
+        rv = restore_preview_request(r->service, r->request, text);
+    }
     r->wait.holds = has_plan;
     r->wait.done = preview_waited;
     if (rv != 0) {
@@ -255,6 +259,17 @@ static void end_committed(struct cluster_proposal *proposal, int error, const st
     }
 }
 
+/* Then cancelling resets it. */
+static bool has_added_config(const struct restore_job *job, enum cluster_config id)
+{
+    for (size_t i = 0; i < job->n_undo; i++) {
+        if (job->undo[i]->config != NULL && cluster_config_find(job->undo[i]->config->key, NULL) == id) {
+            return true;
+        }
+    }
+    return false;
+}
+
 /* Whether the client needs a user that cancelling would remove. It might then be unable to log in again. */
 static bool would_lock_out(const struct service_restore *r)
 {
@@ -263,9 +278,13 @@ static bool would_lock_out(const struct service_restore *r)
         cluster_config_of(m, CLUSTER_CONFIG_LISTENER_AUTHENTICATION, r->ctx->listener, CLUSTER_CONFIG_AUTHENTICATION);
     const char *authorization =
         cluster_config_of(m, CLUSTER_CONFIG_LISTENER_AUTHORIZATION, r->ctx->listener, CLUSTER_CONFIG_AUTHORIZATION);
+    bool needs_login =
+        strcmp(authentication, "required") == 0 && !has_added_config(current_job(r), CLUSTER_CONFIG_AUTHENTICATION);
+    bool needs_rights =
+        strcmp(authorization, "enforce") == 0 && !has_added_config(current_job(r), CLUSTER_CONFIG_AUTHORIZATION);
 
-    return (strcmp(authentication, "required") == 0 || strcmp(authorization, "enforce") == 0) &&
-           !r->ctx->who->first_admin && restore_job_added_user(m, r->ctx->who->principal);
+    return (needs_login || needs_rights) && !r->ctx->who->first_admin &&
+           restore_job_added_user(m, r->ctx->who->principal);
 }
 
 static void end_job(struct service_restore *r, bool finish)
