@@ -86,7 +86,7 @@ class Admin:
         wait_until(what, condition, COMMAND_LIMIT_S, 0.3, errors=(), fail=CommandFailed)
 
     def alter(self, topic: Topic, configs: dict[str, object]) -> None:
-        self.run("topic", "alter", topic.name, *(f"--config={key}={value}" for key, value in configs.items()))
+        self.run("topic", "alter", topic.name, "--yes", *(f"--config={key}={value}" for key, value in configs.items()))
 
     # ---- groups ----
 

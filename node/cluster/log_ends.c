@@ -314,7 +314,9 @@ static void serve(struct cluster *c, uint32_t node, const Cairn__Cluster__LogEnd
     b->traffic = m->traffic;
     for (size_t i = 0; i < m->n_ends; i++) {
         const Cairn__Cluster__LogEnd *end = m->ends[i];
-        struct retention_preview preview = {{end->retention_ms, end->retention_bytes}, end->retention_at_ms};
+        struct retention_preview preview = {
+            {.ms = end->retention_ms, .bytes = end->retention_bytes, .by_timestamp = end->retention_by_timestamp},
+            end->retention_at_ms};
         batch_add(b, end->group, end->offset, preview, 0);
         b->ops[i].lag.question = (struct unread_question){
             end->unread, {end->jump_from, end->jump_to, end->jump_at_ms}, end->held, end->lost_from};
@@ -409,6 +411,7 @@ static int send_call(struct cluster *c, struct ends_call *call)
         ends[i].retention_at_ms = end->preview.at_ms;
         ends[i].retention_ms = end->preview.limits.ms;
         ends[i].retention_bytes = end->preview.limits.bytes;
+        ends[i].retention_by_timestamp = end->preview.limits.by_timestamp;
         ends[i].unread = end->question.asked;
         ends[i].held = end->question.held;
         ends[i].lost_from = end->question.lost_from;

@@ -367,10 +367,16 @@ static void configured(struct shard_op *shard_op)
     op_end(container_of(shard_op, struct reconcile_op, u.configure.op));
 }
 
+static bool retention_equal(const struct retention_limits *a, const struct retention_limits *b)
+{
+    return a->ms == b->ms && a->bytes == b->bytes && a->by_timestamp == b->by_timestamp && a->source == b->source &&
+           a->ahead_ms == b->ahead_ms;
+}
+
 static bool settings_equal(const struct partition_settings *a, const struct partition_settings *b)
 {
-    return a->message_max_bytes == b->message_max_bytes && a->retention.ms == b->retention.ms &&
-           a->retention.bytes == b->retention.bytes && once_rule_equal(&a->once, &b->once) &&
+    return a->message_max_bytes == b->message_max_bytes && retention_equal(&a->retention, &b->retention) &&
+           memcmp(&a->delay, &b->delay, sizeof a->delay) == 0 && once_rule_equal(&a->once, &b->once) &&
            a->follow_goal == b->follow_goal && a->hold.list_id == b->hold.list_id &&
            a->hold.max_bytes == b->hold.max_bytes && a->reversal == b->reversal &&
            memcmp(&a->tier, &b->tier, sizeof a->tier) == 0 && schedule_rules_equal(&a->schedule, &b->schedule) &&
@@ -378,12 +384,28 @@ static bool settings_equal(const struct partition_settings *a, const struct part
            a->topic_deleted == b->topic_deleted && memcmp(&a->compaction, &b->compaction, sizeof a->compaction) == 0;
 }
 
+static struct retention_limits retention_of(const struct metadata_topic *t, const struct metadata_topic_rules *rules)
+{
+    struct retention_limits limits = {
+        .ms = rules->retention_ms,
+        .bytes = rules->retention_bytes,
+        .by_timestamp = rules->retention_by_timestamp,
+        .ahead_ms = rules->timestamp_after_max_ms != INT64_MAX ? rules->timestamp_after_max_ms : RETENTION_AHEAD_MS,
+    };
+
+    if (t->mirroring.state != MIRROR_NONE) { /* only Cairn tells a mirror the origin of a topic */
+        limits.source = uuid_is_nil(&t->origin_id) ? RETENTION_SOURCE_KAFKA : RETENTION_SOURCE_CAIRN;
+    }
+    return limits;
+}
+
 static struct partition_settings settings_of(const struct control *c, const struct metadata_topic *t)
 {
     struct metadata_topic_rules rules = metadata_fsm_rules(c->metadata, t);
     return (struct partition_settings){
         .message_max_bytes = topic_batch_max_bytes(t),
-        .retention = {.ms = rules.retention_ms, .bytes = rules.retention_bytes},
+        .retention = retention_of(t, &rules),
+        .delay = deletion_delay_rules(t),
         .hold = rules.hold,
         .tier = rules.tier,
         .compaction = rules.compaction,

@@ -155,6 +155,7 @@ bool kafka_alter_all_brokers(struct kafka_alteration *a)
         .source = KAFKA_SOURCE_CLUSTER,
         .hint = "Only the defaults of topics can be set here; \"cairnd explain KEY\" names what to use instead"};
 
+    a->whole = false; /* the other defaults are in a Kafka broker's server.properties, which no request resets */
     stored.configs = kafka_cluster_configs(a->r, &stored.n);
     return prepare_cluster(a, &stored);
 }

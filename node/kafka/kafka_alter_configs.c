@@ -1,12 +1,16 @@
-/* AlterConfigs (resets every config that is not named) and IncrementalAlterConfigs, for topics, groups, the defaults of
- * all brokers and the throttles and the log level of one. Client metrics have no configuration. Deleting what is not
- * set always succeeds. */
+/* AlterConfigs and IncrementalAlterConfigs, for topics, groups, the defaults of all brokers and the throttles and the
+ * log level of one. Client metrics have no configuration. Deleting what is not set always succeeds.
+ *
+ * AlterConfigs resets the configs that it does not name, except for the defaults of all brokers, and those whose reset
+ * would delete records (I19). */
 #include <string.h>
 
 #include "node/fsm/metadata/topic_config.h"
 #include "node/kafka/kafka_alter.h"
 #include "node/kafka/kafka_error_words.h"
 #include "node/kafka/kafka_names.h"
+#include "node/service/admin/service_review.h"
+#include "proto/base/mutant.h"
 #include "proto/kafka/messages/alter_configs.h"
 #include "proto/kafka/messages/incremental_alter_configs.h"
 
@@ -235,9 +239,10 @@ static bool build_settings(struct kafka_alteration *a, const struct metadata_top
         }
     }
     for (uint32_t i = 0; a->whole && i < t->n_configs; i++) {
-        if (!is_named(a, t->configs[i].key) && !kafka_alter_keeps(t->configs[i].key)) {
-            settings[n++] = (struct metadata_setting){kafka_text(r, kafka_string(t->configs[i].key)),
-                                                      kafka_text(r, kafka_string(""))};
+        const char *key = t->configs[i].key;
+        if (!is_named(a, key) && !kafka_alter_keeps(key) &&
+            (!service_reset_deletes(t, settings, n, key) || MUTANT(UNNAMED_CONFIG_DELETES))) {
+            settings[n++] = (struct metadata_setting){kafka_text(r, kafka_string(key)), kafka_text(r, kafka_string(""))};
             if (settings[n - 1].key == NULL || settings[n - 1].value == NULL) {
                 return false;
             }

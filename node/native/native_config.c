@@ -306,6 +306,7 @@ int native_cluster_config(struct native_session *session, struct native_call *ca
     r->config.n_changes = (uint32_t)m->n_changes;
     r->config.validate_only = m->validate_only;
     r->config.force = m->force;
+    r->config.confirmed = m->confirmed;
     r->config.timeout_ms = m->timeout_ms != 0 ? m->timeout_ms : TIMEOUT_MS;
     r->config.done = configured;
     service_config(session->service, &r->request.ctx, &r->config);

@@ -2,6 +2,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include "node/fsm/metadata/topic_config.h"
 #include "node/native/native_internal.h"
@@ -134,6 +135,7 @@ int native_alter_topic(struct native_session *session, struct native_call *call)
     }
     r->topic.validate_only = m->validate_only || m->trial[0] != '\0';
     r->topic.name = m->trial[0] != '\0' ? m->trial : m->name;
+    r->topic.confirmed = m->confirmed;
     native_limit(&r->request, m->timeout_ms);
     r->topic.done = altered;
     service_alter_topic(session->service, &r->request.ctx, &r->topic);
@@ -367,11 +369,29 @@ static void complete_traffic(struct cluster_log_ends *ends, bool may_read)
     }
 }
 
+static Cairn__Native__DeletionPreview count_deleted(const struct cluster_log_ends *ends, bool stays_tiered)
+{
+    Cairn__Native__DeletionPreview preview = CAIRN__NATIVE__DELETION_PREVIEW__INIT;
+
+    for (const struct cluster_log_end *end = ends->ends; end < ends->ends + ends->n; end++) {
+        if (end->error != 0) {
+            preview.unanswered++;
+        } else if (end->tier.tiered && !stays_tiered) {
+            preview.records += MAX(end->expired_records, end->tier.local_start - end->log_start);
+        } else {
+            preview.records += end->expired_records;
+        }
+    }
+    return preview;
+}
+
 static void described(struct cluster_log_ends *ends)
 {
     struct topic_request *r = container_of(ends, struct topic_request, ends);
     struct service *s = r->request.session->service;
+    const Cairn__Native__DescribeTopicRequest *m = (const Cairn__Native__DescribeTopicRequest *)r->request.message;
     Cairn__Native__DescribeTopicResponse response = CAIRN__NATIVE__DESCRIBE_TOPIC_RESPONSE__INIT;
+    Cairn__Native__DeletionPreview preview = count_deleted(ends, m->tiered);
     const struct metadata_topic *t = metadata_fsm_topic(service_metadata(s), &r->topic.topic_id);
     Cairn__Native__TopicInfo *info = t == NULL ? NULL : native_topic_info(s, &r->request.ctx, t);
     Cairn__Native__KeptRecords *kept = calloc(ends->n, sizeof *kept);
@@ -395,6 +415,7 @@ static void described(struct cluster_log_ends *ends)
     } else {
         complete_traffic(ends, service_may(s, &r->request.ctx, ACL_READ, ACL_TOPIC, t->name));
         add_kept(s, info, ends, kept, tiered);
+        info->preview = m->preview ? &preview : NULL;
         info->schedule = r->schedules.response != NULL ? r->schedules.response->schedules[0] : NULL;
         response.topic = info;
         if (r->with_erased_keys &&
@@ -411,12 +432,17 @@ static void described(struct cluster_log_ends *ends)
 static void ask_leaders(struct service_schedules *schedules)
 {
     struct topic_request *r = container_of(schedules, struct topic_request, schedules);
+    const Cairn__Native__DescribeTopicRequest *m = (const Cairn__Native__DescribeTopicRequest *)r->request.message;
+    struct service *s = r->request.session->service;
+    struct retention_preview preview = {
+        .limits = {.ms = m->retention_ms, .bytes = m->retention_bytes, .by_timestamp = m->by_timestamp},
+        .at_ms = m->preview ? service_wall_ms(s) : 0};
     int rv = schedules->error;
 
     r->ends.done = described;
     r->ends.traffic = true;
     if (rv == 0) {
-        rv = service_topic_ends(r->request.session->service, &r->request.ctx, &r->topic.topic_id, &r->ends);
+        rv = service_topic_ends(s, &r->request.ctx, &r->topic.topic_id, &preview, &r->ends);
     }
     if (rv != 0) {
         native_fail(&r->request, rv, NULL);

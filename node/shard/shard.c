@@ -480,6 +480,11 @@ void shards_close(struct shards *set, void (*closed)(void *data), void *data)
 
 /* ---- accessors --------------------------------------------------------------------------------------------------- */
 
+uint32_t shards_retention_check_ms(const struct shards *set)
+{
+    return set->retention_check_ms;
+}
+
 uint32_t shards_count(const struct shards *set)
 {
     return set->count;

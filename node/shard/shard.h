@@ -66,6 +66,7 @@ void shards_close(struct shards *set, void (*closed)(void *data), void *data);
 void shards_abandon(struct shards *set);
 
 uint32_t shards_count(const struct shards *set);
+uint32_t shards_retention_check_ms(const struct shards *set);
 struct shard *shards_at(struct shards *set, uint32_t i);
 uint32_t shards_index_of_group(const struct shards *set, uint64_t group);
 struct shard *shards_of_group(struct shards *set, uint64_t group);

@@ -100,6 +100,10 @@ static const char *judge(const struct topic_change *c, enum loss_rule rule, cons
     case LOSS_RETAINS_LESS:
         deletes = has_all(policy, "delete") && is_lower(from, to);
         break;
+    case LOSS_BY_TIMESTAMP:
+        deletes = has_all(policy, "delete") && strcmp(to, "true") == 0 &&
+                  strtoll(value_of(c, find("retention.ms"), true), NULL, 10) >= 0;
+        break;
     case LOSS_FEWER_HOLDERS:
         deletes = has_all(policy, "delete") && !has_all(to, from);
         break;
@@ -130,6 +134,21 @@ static const char *judge(const struct topic_change *c, enum loss_rule rule, cons
     loss->compacts |= compacts;
     loss->compacts_sooner |= sooner;
     return deletes || compacts || sooner ? "deletes records" : NULL;
+}
+
+const struct loss_key *loss_deleting_key(const struct topic_change *c)
+{
+    ConfigLoss loss = CAIRN__NATIVE__CONFIG_LOSS__INIT;
+
+    for (const struct loss_key *k = loss_keys; k->key != NULL; k++) {
+        if (k->rule != LOSS_NONE && strcmp(value_of(c, k, false), value_of(c, k, true)) != 0) {
+            (void)judge(c, k->rule, value_of(c, k, false), value_of(c, k, true), &loss);
+        }
+        if (loss.deletes || loss.compacts) {
+            return k;
+        }
+    }
+    return NULL;
 }
 
 /* Adds an item like @model, with copies of the texts. */
@@ -182,6 +201,7 @@ bool review_topic(ChangeReview *review, const char *topic, const struct topic_ch
     loss.retention_ms = expires ? strtoll(value_of(c, find("retention.ms"), true), NULL, 10) : -1;
     loss.retention_bytes = expires ? strtoll(value_of(c, find("retention.bytes"), true), NULL, 10) : -1;
     loss.tiered = strcmp(value_of(c, find("remote.storage.enable"), true), "true") == 0;
+    loss.by_timestamp = strcmp(value_of(c, find("retention.by.timestamp"), true), "true") == 0;
     return add(review, loss, topic, text, "") != NULL;
 }
 

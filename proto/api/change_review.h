@@ -15,6 +15,7 @@ enum loss_rule {
     LOSS_NONE,
     LOSS_NEW_POLICY,      /* the list gains "delete" or "compact" */
     LOSS_RETAINS_LESS,    /* a lower limit, with the policy "delete" */
+    LOSS_BY_TIMESTAMP,    /* it becomes true, with the policy "delete" and a retention.ms */
     LOSS_FEWER_HOLDERS,   /* the list loses a word, with the policy "delete" */
     LOSS_COMPACTS_MORE,   /* a lower limit, with the policy "compact" */
     LOSS_COMPACTS_SOONER, /* likewise, but compaction would remove the same records later */
@@ -41,6 +42,8 @@ struct topic_change {
     bool ignores_sooner; /* LOSS_COMPACTS_SOONER is no loss */
 };
 
+/* The first config whose change deletes records, by retention or by compaction. NULL: there is none. */
+const struct loss_key *loss_deleting_key(const struct topic_change *c);
 /* Adds an item to @review if the change loses something in @topic. False: out of memory. */
 bool review_topic(ChangeReview *review, const char *topic, const struct topic_change *c);
 /* Adds an item with the text, or else with the reason why it is @unknown. NULL: out of memory. */

@@ -156,6 +156,11 @@ def cluster_defaults(s):
     s.ask("partitions", "DescribeConfigs", **describe(BROKER, "", "num.partitions"))
     s.ask("resets", "AlterConfigs", rights=True, **change(BROKER, "", ("min.insync.replicas", "1")))
     look("when reset")
+    s.ask(
+        "deletes all",
+        INCREMENTAL,
+        **change(BROKER, "", *((key, None, DELETE) for key in (*dict(defaults), "num.partitions"))),
+    )
     odd = {
         "log.retention.ms": ["x", "", "-2", " 5 "],
         "log.retention.hours": ["1"],

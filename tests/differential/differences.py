@@ -12,6 +12,7 @@ FURTHER_CONFIGS = (
     "once.*",
     "schedule.*",
     "retention.hold.*",
+    "retention.by.timestamp",
     "deletion.protection",
     "managed.by",
     "message.downconversion.*",
@@ -74,6 +75,7 @@ DELIBERATE = {
         "cluster_defaults: CreateTopics gets 3: 1 -> 3",
         "cluster_defaults: DescribeConfigs partitions/results//configs/num.partitions: absent -> present",
     ],
+    "It keeps the defaults of all brokers": ["cluster_defaults: * when reset/*"],
     "Kafka starts from its built-in default": [
         "cluster_defaults: DescribeConfigs of overrides when */cleanup.policy/value:  -> compact",
         "cluster_defaults: DescribeConfigs of overrides when */cleanup.policy/synonyms: *=compact from 1*",

@@ -162,7 +162,7 @@ def plan_and_apply(u):
     check(u.json("group retries billing")["retries"], "retries are off")
     u.run("acl check billing write orders")
 
-    u.run("topic alter orders --config retention.ms=1d --config segment.ms=1h")
+    u.run("topic alter orders --config retention.ms=1d --config segment.ms=1h --yes")
     u.run("user alter billing --password", stdin="another\n")
     changes = u.json("apply files --check", 1)["changes"]
     check([(c["name"], len(c["fields"])) for c in changes] == [("orders", 2), ("billing", 1)], changes)

@@ -206,9 +206,9 @@ def change_by_hand(u, r):
     r.choice(
         [
             lambda: u.attempt(["topic", "create", topic["name"], "--partitions", "1", *configs]),
-            lambda: u.attempt(["topic", "alter", topic["name"], *configs]),
+            lambda: u.attempt(["topic", "alter", topic["name"], "--yes", *configs]),
             lambda: u.attempt(["topic", "delete", topic["name"]]),
-            lambda: u.attempt(["config", "alter", *map("=".join, r.configs(2).items())]),
+            lambda: u.attempt(["config", "alter", "--yes", *map("=".join, r.configs(2).items())]),
             lambda: u.attempt(["config", "alter", f"group.{r.name(['g', 'h'])}.{key}={r.choice(value)}"]),
             lambda: u.attempt(["acl", "allow", r.name(USERS), "--read", "group:" + r.name(["a"])]),
             lambda: u.attempt(["user", "create", r.name(USERS)], u.environment["ONE"]),

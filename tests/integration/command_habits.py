@@ -169,7 +169,7 @@ def delete_records(u):
     u.run("topic delete-records log --time 2020-03-01T13:00:01+0100")
     u.run("topic delete-records log --partition 1 --before-offset 3")
     check(left() == ["1234", "34"], f"records left: {left()}")
-    u.run("topic alter log --config cleanup.policy=compact")
+    u.run("topic alter log --config cleanup.policy=compact --yes")
     u.run("topic delete-records log --all", "cleanup.policy", 1)
     u.run("topic alter log --config cleanup.policy=compact,delete")
     u.run("topic delete-records log --all")
@@ -340,19 +340,20 @@ def losses_through_configs(u):
         found = json.loads(u.run(line + " --dry-run --json"))["losses"]
         return [(x["topic"], x["records"], x["counted"]) for x in found]
 
-    u.run("topic create own -p 2 -c retention.ms=-1")
+    u.run("topic create own -p 2 -c retention.ms=-1 -c retention.by.timestamp=true")
     u.run("topic create heir -p 1")
     u.run("topic create gone -p 1")
     u.run("topic delete gone")
     u.run("topic create ahead -p 1 -c retention.ms=-1")
     u.run("topic create keyed -p 1 -c cleanup.policy=compact")
     future = json.dumps({"value": "future", "timestamp_ms": time_ns() // 10**6 + 3_000_000}) + "\n"
-    for line in future, '{"value": "now"}\n':
+    old = json.dumps({"value": "old", "timestamp_ms": 1583064000000}) + "\n"
+    for line in old, future:
         u.run("produce ahead --input json", stdin=line)
     shorter = "topic alter ahead -c retention.ms=1"
-    wait_until("a future timestamp protects nothing", lambda: losses(shorter) == [("ahead", 2, True)], LIMIT_S)
-    old = json.dumps({"value": "old", "timestamp_ms": 1583064000000}) + "\n"
-    u.run("produce own --input json -p 0", stdin=old * 3 + '{"value": "new"}\n')
+    wait_until("the later time counts", lambda: losses(shorter) == [("ahead", 1, True)], LIMIT_S)
+    for lines in old * 3, '{"value": "new"}\n':
+        u.run("produce own --input json -p 0", stdin=lines)
     u.run("produce heir", stdin="a\nb\n")
     wait_until("heir is counted", lambda: ("heir", 2, True) in losses("config alter log.retention.ms=7"), LIMIT_S)
     wait_until("own is counted", lambda: losses("topic alter own -c retention.ms=1d") == [("own", 3, True)], LIMIT_S)
@@ -362,6 +363,7 @@ def losses_through_configs(u):
         "own -c retention.ms=-1 -c retention.ms=1d": [("own", 3, True)],
         "own -c retention.ms=1d -c retention.ms=-1": [],
         "ahead -c retention.ms=1d": [("ahead", 0, True)],
+        "ahead -c retention.ms=1d -c retention.by.timestamp=true": [("ahead", 1, True)],
         "keyed -c segment.ms=1s": [("keyed", 0, False)],
         "keyed -c segment.bytes=1000": [("keyed", 0, False)],
         "keyed -c max.compaction.lag.ms=1h": [("keyed", 0, False)],
@@ -373,8 +375,7 @@ def losses_through_configs(u):
     check("own" not in [x[0] for x in losses("config alter log.retention.ms=7")], "its own value protects a topic")
     check(("gone", None, False) in losses("config alter log.retention.bytes=1"), "a deleted topic is not named")
     check(not losses("config alter log.retention.ms=7 log.retention.ms=30d"), "the last value counts")
-    u.run("topic alter own -c retention.bytes=1 --dry-run", "B of the oldest records")
-    u.run("topic alter own -c retention.bytes=1 -c retention.ms=1d --dry-run", "3 records plus, for the size limit, ")
+    u.run("topic alter own -c retention.bytes=1 --dry-run", "(up to 3 records now)")
     declared = "topics: [{name: %s, configs: {%s}}]"
     u.run("apply - --dry-run", "(up to 3 records now)", stdin=declared % ("own", "retention.ms: 1d"))
     u.run("apply - --dry-run", "topic gone: it can still be undeleted", stdin="configs: {log.retention.bytes: 1}")
@@ -385,14 +386,14 @@ def losses_through_configs(u):
         "topic alter own -c retention.ms=7": "deletes records",
         "cluster config set log.retention.ms 7": "up to 2 records",
         "topic alter heir -c cleanup.policy=compact": "cannot be counted",
-        "topic alter heir -c retention.bytes=1": "of the oldest records",
+        "topic alter heir -c retention.bytes=0": "up to 2 records",
         "topic alter heir -c once.partitioner=crc32": "moves keys",
-        "topic alter own -c retention.ms=1d -c no.such.key=1": "cannot tell",
         "mirror alter m --copy-configs retention.ms": "cannot tell",
         "mirror alter m --local-configs retention.ms": "their own retention.ms at once",
     }.items():
-        code, shown = u.at_terminal(line + " --profile careful", "n")
+        code, shown = u.at_terminal(line, "n")
         check(code == 1 and says in shown and "Nothing was changed" in shown, f"{line}: {shown}")
+    u.run("topic alter own -c retention.ms=1d -c no.such.key=1", "no.such.key", 1)
     for line in "-c retention.ms=9d --profile careful", "-c retention.ms=8d --profile careful -y", "-c retention.ms=7d":
         check(u.at_terminal("topic alter heir " + line, "n")[0] == 0, f"{line} asks")
     for name, retention in ("own", "1d"), ("heir", "2d"):
@@ -412,7 +413,12 @@ def losses_through_configs(u):
         code, shown = u.at_terminal(line + " --profile careful", "n")
         check(code == 0, f"{line} deletes nothing, but asks: {shown}")
     u.run("config alter log.roll.ms= log.retention.bytes= deleted.topic.retention.ms=")
-    u.run("topic alter own -c retention.ms=1d", "warning: topic own: this change deletes records")
+    u.run("topic alter own -c retention.ms=1d", "confirm with --yes", 2)
+    u.run("topic alter own -c retention.ms=1d --yes", "warning: topic own: this change deletes records")
+    u.run("topic alter heir -c deletion.protection=true")
+    u.run("topic alter heir -c retention.ms=1", "deletion.protection=false", 1)
+    u.run("topic alter heir -c retention.ms=1 -c deletion.protection=false --yes", "up to 2 records")
+    wait_until("they go at once", lambda: u.run("consume heir") == "", LIMIT_S)
     u.run("profile delete careful")
     u.run("topic delete own heir ahead keyed")
 

@@ -500,7 +500,7 @@ def standby():
         wait_state(west, "east", "following")
         wait_equal(east, west, "orders", "clicks", "kept")
         west.run("topic delete-records clicks --before-offset 2", 1, "read-only")
-        west.run("mirror alter east --local-configs retention.ms")
+        west.run("mirror alter east --local-configs retention.ms --yes")
         east.run("topic delete-records clicks --before-offset 2")
         east.run("erase key orders c-1 c-2 --no-wait")
         west.run("erase key orders c-2")
@@ -574,7 +574,7 @@ def deadline(cairn):
     cairn.run("config set erase.deadline.ms=7d backup.retention.ms=7d", 1, "backup.retention.ms")
     cairn.run("topic alter table -c delete.retention.ms=20d")
     cairn.run("config set erase.deadline.ms=30d", 1, "delete.retention.ms of topic table")
-    cairn.run("topic alter table -c delete.retention.ms=0")
+    cairn.run("topic alter table -c delete.retention.ms=0 --yes")
     cairn.run("config set erase.deadline.ms=10s")
     cairn.run("cluster check", None, "delete.retention.ms are too long in topic timers")
     cairn.run("config set backup.retention.ms=1d", 1, "cannot be met")
@@ -665,7 +665,7 @@ def results(cairn):
     check("no record has" not in cairn.attempt("erase key carts --keys-file -", stdin=many).stderr, "it has read first")
     cairn.run("erase key empty,carts --keys-file - --dry-run", 0, "warning: nothing was accepted", stdin=many)
     equal(cairn.json("erase status")["requests"][-1]["topic"], "carts")
-    cairn.run("topic alter offsets -c delete.retention.ms=0")
+    cairn.run("topic alter offsets -c delete.retention.ms=0 --yes")
     cairn.run(f"erase status --request {found} --until disks --timeout 120s", says="gone from the disks")
 
 
@@ -835,7 +835,7 @@ def too_large_to_copy(cairn):
         write(cairn, topic, "gone", marker(topic))
     for option in ("--dry-run", "--yes"):
         cairn.run(f"erase key small,large gone {option}", 1, "large/0: erasing keys needs 61 MiB")
-    cairn.run("topic alter large -c retention.ms=365d")
+    cairn.run("topic alter large -c retention.ms=365d --yes")
     began_ms = cairn.json("erase status")["now_ms"]
     cairn.run("erase key small,large gone", 1, "warning: large/0")
     cairn.until("cluster check", None, "cannot proceed in large/0 on node 1: the log has no room")

@@ -104,7 +104,7 @@ def full_follower_retention(env):
         for _ in range(140 * 2 ** 20 // (len(LINE) * 10000)):
             cairn.expect(0, ["produce", "-t", "t"], stdin=LINE * 10000)
         check("log_full" in small.log(), "node 3 is not full")
-        cairn.expect(0, ["topic", "alter", "t", "--config", "retention.bytes=1000000"])
+        cairn.expect(0, ["topic", "alter", "t", "--config", "retention.bytes=1000000", "--yes"])
         wait_until("node 3 leads again", lambda: led_by(c, "t", small) > 0, 120)
 
 

@@ -98,7 +98,7 @@ def new_objects(side, rng, n):
 
     return [
         (f"topic create topic{n} -p 1", f"topic delete topic{n} -y"),
-        (f"topic alter {topic} -c {config}", f"topic alter {topic} -c {config.split('=')[0]}="),
+        (f"topic alter {topic} -y -c {config}", f"topic alter {topic} -y -c {config.split('=')[0]}="),
         (lambda: side.until(f"produce {topic}", stdin="a\nb\n"), f"topic delete-records {topic} --all -y"),
         (f"acl allow {acl}", f"acl revoke {acl} -y"),
         (f"acl allow {subject_acl}", f"acl revoke {subject_acl} -y"),

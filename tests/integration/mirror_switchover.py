@@ -226,12 +226,12 @@ def mirror_switchover_obstacles(env):
     ):
         east, west = Cairn(one), Cairn(other)
         for topic in "aged", "cut", "locked", "taken", "unread", "victim":
-            east.until(f"topic create {topic} -p 1 --config retention.ms=-1 --if-missing")
+            east.until(f"topic create {topic} -p 1 -c retention.ms=-1 -c retention.by.timestamp=true --if-missing")
             old = '"timestamp_ms": 4000000000, ' if topic in ("aged", "unread") else ""
             east.run(f"produce {topic} --json", stdin=f'{{{old}"value": "v"}}\n')
         east.run("group reset-offsets slow --topic unread --to-earliest --execute")
         for topic in "aged", "cut", "unread":
-            east.run(f"topic alter {topic} --config retention.hold.groups=slow --config retention.ms=1d")
+            east.run(f"topic alter {topic} --config retention.hold.groups=slow --config retention.ms=1d --yes")
         refusals(east, west)
         lacking_records(west, east)
         west.run("mirror promote east --force")  # as a standby that returns after --cancel --force

@@ -121,7 +121,7 @@ def lost_records_are_reported(cluster, operator):
     retention_ms = itertools.count(1)
 
     def counted():
-        operator.run("topic alter brief --config retention.ms=%d" % next(retention_ms), 0)  # each change starts a check
+        operator.run("topic alter brief --config retention.ms=%d --yes" % next(retention_ms), 0)  # each change starts a check
         return total(cluster, 'cairn_group_lost_records{group="slow"}') == 90
 
     wait_until("the loss is counted", counted, 60, 0.2)

@@ -145,7 +145,7 @@ def compaction(s):
     m = Member(s)
     m.gets({0: 1})
     def compacted():
-        s.cairn("topic alter @ -c cleanup.policy=compact -c segment.ms=1 -c max.compaction.lag.ms=1")
+        s.cairn("topic alter @ -c cleanup.policy=compact -c segment.ms=1 -c max.compaction.lag.ms=1 --yes")
         return s.cairn("consume --topic @") == "v\n"
     wait_until("the topic is compacted", compacted, LIMIT_S, 0.1)
     m.says(0, ACCEPT)
@@ -669,12 +669,12 @@ def guarantees_stay(s):
 def harmful_configs(s):
     s.cairn("topic create @.retry --partitions 1 -c cleanup.policy=compact")
     s.cairn("group retries @ on", 1, "needs cleanup.policy=delete")
-    s.cairn("topic alter @.retry -c cleanup.policy=delete")
+    s.cairn("topic alter @.retry -c cleanup.policy=delete --yes")
     s.cairn("group retries @ on")
     for command in "alter @.failed", "alter @.retry", "alter dlq.@", "create dlq.new -c errors.deadletterqueue.group.enable=true":
         s.cairn("topic %s -c cleanup.policy=compact,delete" % command, 1, "needs cleanup.policy=delete")
         s.cairn("topic %s -c once.by=key" % command, 1, "needs once.by=none")
-    s.cairn("topic alter dlq.@ -c cleanup.policy=compact -c errors.deadletterqueue.group.enable=false")
+    s.cairn("topic alter dlq.@ -c cleanup.policy=compact -c errors.deadletterqueue.group.enable=false --yes")
 
 
 def work(s):

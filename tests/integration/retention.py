@@ -65,7 +65,7 @@ def keep_less(env):
             return " no writes ==" in done and re.search(r"is full.*largest topics are long \((\d+) MiB in (\d) partition", done)
         size_mib, partitions = map(int, wait_until("the check names the topic", explained, 60, 0.3).groups())
         # As the runbook of log_full says, to keep a quarter.
-        program.expect(0, ["topic", "alter", "long", "--config", "retention.bytes=%d" % (size_mib * MIB // 4 // partitions)])
+        program.expect(0, ["topic", "alter", "long", "--yes", "--config", "retention.bytes=%d" % (size_mib * MIB // 4 // partitions)])
         begin = time.monotonic()
         out, err = load.communicate(timeout=120)
         check(load.returncode == 0, "the load has failed: %s%s" % (out[-300:], err[-300:]))

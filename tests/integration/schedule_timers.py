@@ -272,7 +272,7 @@ def errors_do_not_name_hidden_topics(cairn):
     cairn.run("acl allow ANONYMOUS --all own --all own-timers --write subject:own-timers-value --describe topic:l")
     admin.run("config alter authentication=optional authorization=enforce --force")
     wait_until("ACLs apply", lambda: "hidden" not in cairn.run("topic list"), LIMIT_S)
-    alter = "topic alter own -c once.by=key -c once.partitioner=crc32"
+    alter = "topic alter own -c once.by=key -c once.partitioner=crc32 --yes"
     admin.run(alter, 1, "hidden-timers")
     for line, why in (alter, "same partitioner"), ("produce own-timers -K : --deliver-after 1h", "to its target"):
         errors = cairn.attempt(line, "k:v\n").stderr

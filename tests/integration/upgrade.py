@@ -74,7 +74,7 @@ def all_judge_alike(o, name, nodes):
     for node in nodes:
         topic = "%s-%d" % (name, node.id)
         through(node, "topic create %s --partitions 1 --config cleanup.policy=compact" % topic)
-        through(node, "topic alter %s --config retention.ms=5000000" % topic)
+        through(node, "topic alter %s --config retention.ms=5000000 --yes" % topic)
         through(node, "topic alter %s --config retention.ms=soon" % topic, 1)
         check(all(view(other, topic) == view(node, topic) for other in o.cluster.running()),
               "nodes disagree about " + topic)

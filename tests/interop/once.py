@@ -96,10 +96,10 @@ def drops(shop, payer):
     shop.run("topic describe pay", says="6 duplicates dropped")
     check('cairn_topic_once_values{topic="pay"} 5' in scrape(shop.cluster.nodes[1]), "the metric is missing")
     for change, values, dropped in (("once.window.ms=99999999", 5, 7), ("once.by=key", 1, 7)):
-        shop.run("topic alter pay -c " + change)
+        shop.run("topic alter pay --yes -c " + change)
         payer.pay("pay", [1])
         shop.expect_window("pay", values, dropped)
-    shop.run("topic alter pay -c once.by=none")
+    shop.run("topic alter pay -c once.by=none --yes")
     payer.pay("pay", [1], key=None)
     shop.expect("pay", [1, 1, 1, 2, 3, 4, 5])
 
@@ -259,7 +259,7 @@ def files(args):
         Payer(cluster).pay("pay", numbers[::7])
         shop.expect_window("pay", len(numbers), len(numbers[::7]))
         check(any("sealed_file_rotten" in n.log() for n in cluster.nodes.values()), "nobody has met the rot")
-        shop.run("topic alter pay -c once.window.ms=1000")
+        shop.run("topic alter pay -c once.window.ms=1000 --yes")
         wait_until("the files are gone", lambda: shop.window("pay")["disk_bytes"] == 0, LIMIT_S, 0.2)
 
 
@@ -275,7 +275,7 @@ def full(args):
         cluster.power_cut()
         cluster.restart_all()
         cluster.wait_formed()
-        shop.run("topic alter pay -c retention.bytes=1000")
+        shop.run("topic alter pay -c retention.bytes=1000 --yes")
         payer.pay("pay", range(n))
         shop.expect_window("pay", n, n)
 

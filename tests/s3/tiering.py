@@ -227,10 +227,10 @@ def only_referenced_segments_remain(server, cairn):
 
 
 def expire(server, cairn):
-    cairn.until(f"config set {QUICK_DELETION}")
+    cairn.until(f"config set {QUICK_DELETION} --yes")
     only_referenced_segments_remain(server, cairn)
     say("the kills and outages have left no unreferenced segment")
-    cairn.run(f"topic alter {TOPIC} --config retention.bytes={RECORDS * SIZE // 2}")
+    cairn.run(f"topic alter {TOPIC} --config retention.bytes={RECORDS * SIZE // 2} --yes")
     wait_until("retention deletes", lambda: all(p["log_start"] > 0 for p in describe(cairn)), LIMIT_S, 1)
     only_referenced_segments_remain(server, cairn)
     say("retention has left no unreferenced segment")
@@ -242,7 +242,7 @@ def expire(server, cairn):
 
 def main():
     with SERVERS[sys.argv[3] if len(sys.argv) > 3 else "minio"]() as server, new_cluster(server, shards=1) as source:
-        source.until(f"config set {QUICK_DELETION}")
+        source.until(f"config set {QUICK_DELETION} --yes")
         source.run("topic create orders --partitions 3")
         # Backups of the topic begin later, or their packs would need as much space again.
         tiered = "-c remote.storage.enable=true -c retention.ms=-1 -c backup.enable=false"

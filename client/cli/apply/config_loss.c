@@ -1,15 +1,14 @@
-/* A node's review says whether a change deletes records. This file counts them, from the same offsets and sizes as the
- * console's dialog (amount() in node/http/console/topic.js). */
+/* A node's review says whether a change deletes records. This file has the partitions' leaders count them, and asks
+ * for the confirmation. */
 #include "client/cli/apply/config_loss.h"
 
 #include <stdlib.h>
 #include <sys/param.h>
-#include <unistd.h>
 
 #include "client/cli/apply/plan.h"
 #include "client/cli/output/json.h"
 #include "client/cli/topics/topic_configs.h"
-#include "client/src/admin/admin_answer.h"
+#include "client/src/admin_call.h"
 #include "proto/base/units.h"
 
 struct count {
@@ -44,95 +43,56 @@ static void add_unknown(json_t *losses, const char *topic, const char *why)
     add_loss(losses, topic, config_loss_unknown(topic, why), NULL, true);
 }
 
-/* The first offset with a timestamp of @time_ms or later, or else the end of @p. */
-static int64_t offset_at(struct cli *cli, const char *topic, const Cairn__Native__PartitionInfo *p, int64_t time_ms,
-                         struct count *c)
+static void count_partitions(const Cairn__Native__TopicInfo *t, struct count *c)
 {
-    struct cairn_error error;
-    int64_t offset;
+    for (size_t i = 0; i < t->n_partitions; i++) {
+        const Cairn__Native__KeptRecords *kept = t->partitions[i]->kept;
 
-    if (cairn_admin_offset_at(cli->client, topic, (int32_t)p->partition, MAX(0, time_ms), cli_left_ms(cli), &offset,
-                              &error) != 0) {
-        c->why = apply_format("%s", error.text);
-        return p->kept->log_start;
+        if (kept == NULL) {
+            c->why = apply_format("the leader of partition %u has not answered", t->partitions[i]->partition);
+            continue;
+        }
+        c->has_records |= kept->log_start < kept->high_watermark;
+        if (c->loss->retention_bytes >= 0) {
+            int64_t bytes = kept->tiered != NULL ? kept->tiered->total_bytes : kept->bytes;
+            c->bytes += MAX(0, bytes - c->loss->retention_bytes);
+        }
     }
-    return offset < 0 ? p->kept->high_watermark : offset;
-}
-
-/* Retention by age stops at the first record with a recent timestamp, or earlier. But a timestamp in the future
- * protects neither its record nor those stored with it: they age from their append (node/fsm/partition/retention.c). */
-static int64_t first_kept(struct cli *cli, const char *topic, const Cairn__Native__PartitionInfo *p, struct count *c)
-{
-    int64_t now_ms = wall_clock_ms();
-    int64_t end = p->kept->high_watermark;
-    int64_t recent = offset_at(cli, topic, p, now_ms - c->loss->retention_ms, c);
-
-    if (recent >= end || p->kept->oldest_ms >= MAX(0, now_ms - c->loss->retention_ms)) {
-        return recent;
-    }
-    int64_t future = offset_at(cli, topic, p, now_ms + 1, c);
-    if (future < end && future != recent && c->why == NULL) {
-        c->why = "records with timestamps in the future age from their append";
-    }
-    return future == recent ? end : recent;
-}
-
-static void count_partition(struct cli *cli, const char *topic, const Cairn__Native__PartitionInfo *p, struct count *c)
-{
-    const Cairn__Native__KeptRecords *kept = p->kept;
-
-    if (kept == NULL) {
-        c->why = apply_format("the leader of partition %u has not answered", p->partition);
-        return;
-    }
-    int64_t first = kept->log_start;
-    c->has_records |= first < kept->high_watermark;
-    if (c->loss->retention_ms >= 0 && first < kept->high_watermark) {
-        first = first_kept(cli, topic, p, c);
-    }
-    if (kept->tiered != NULL && !c->loss->tiered) {
-        first = MAX(first, kept->tiered->local_start);
-    }
-    c->records += MAX(0, first - kept->log_start);
-    if (c->loss->retention_bytes >= 0) {
-        int64_t bytes = kept->tiered != NULL ? kept->tiered->total_bytes : kept->bytes;
-        c->bytes += MAX(0, bytes - c->loss->retention_bytes);
+    if (t->preview != NULL) {
+        c->records = t->preview->records;
+    } else if (c->has_records) {
+        c->why = "the node runs an older release";
     }
 }
 
 static void count_topic(struct cli *cli, const char *topic, struct count *c)
 {
-    static const char late[] = "counting needs a longer --timeout";
-    struct cairn_topic_info *info;
+    Cairn__Native__DescribeTopicRequest m = CAIRN__NATIVE__DESCRIBE_TOPIC_REQUEST__INIT;
+    Cairn__Native__DescribeTopicResponse *response = NULL;
     struct cairn_error error;
 
+    m.name = admin_borrow(topic);
+    m.long_answer = true;
+    m.preview = true;
+    m.retention_ms = c->loss->retention_ms;
+    m.retention_bytes = c->loss->retention_bytes;
+    m.tiered = c->loss->tiered;
+    m.by_timestamp = c->loss->by_timestamp;
     if (cli_left_ms(cli) <= 1) {
-        c->why = late;
-    } else if (cairn_admin_describe_topic(cli->client, topic, cli_left_ms(cli), &info, &error) != 0) {
+        c->why = "counting needs a longer --timeout";
+    } else if (admin_ask(cli->client, &m, cli_left_ms(cli), "count records", (void *)&response, &error) != 0) {
         c->why = apply_format("%s", error.text);
+    } else if (response->topic == NULL || response->topic->error != 0) {
+        c->why = "the node cannot describe the topic";
     } else {
-        const Cairn__Native__TopicInfo *t = ((Cairn__Native__DescribeTopicResponse *)admin_answer_of(info))->topic;
-        size_t i = 0;
-
-        for (; i < t->n_partitions && cli_left_ms(cli) > 1; i++) {
-            count_partition(cli, topic, t->partitions[i], c);
-        }
-        c->why = c->why == NULL && i < t->n_partitions ? late : c->why;
-        cairn_topic_info_free(info);
+        count_partitions(response->topic, c);
     }
+    message_free(response);
 }
 
-static const char *amount_text(json_int_t records, json_int_t bytes)
+static const char *amount_text(json_int_t records)
 {
-    char size[HUMAN_SIZE];
-    const char *text = apply_format("%lld record%s", (long long)records, records == 1 ? "" : "s");
-
-    if (bytes == 0) {
-        return text;
-    }
-    (void)human_bytes((double)bytes, size);
-    return records > 0 ? apply_format("%s plus, for the size limit, %s of the oldest records", text, size)
-                       : apply_format("%s of the oldest records", size);
+    return apply_format("%lld record%s", (long long)records, records == 1 ? "" : "s");
 }
 
 /* Adds @loss, with its count appended to @text. Returns whether anything may be lost now. */
@@ -141,14 +101,14 @@ static bool add_counted(struct cli *cli, const ConfigLoss *loss, const char *tex
     struct count c = {.loss = loss};
 
     count_topic(cli, loss->topic, &c);
-    bool destructive = loss->even_if_empty || (loss->deletes && (c.records + c.bytes > 0 || c.why != NULL)) ||
+    bool destructive = loss->even_if_empty || (loss->deletes && (c.records > 0 || c.why != NULL)) ||
                        (loss->compacts && (c.has_records || c.why != NULL));
     if (c.why == NULL && (loss->compacts || loss->compacts_sooner)) {
         c.why = "what compaction removes cannot be counted";
     }
-    const char *amount = amount_text(c.records, c.bytes);
+    const char *amount = amount_text(c.records);
     if (c.why == NULL) {
-        text = apply_format("%s (%s%s now)", text, c.records + c.bytes > 0 ? "up to " : "", amount);
+        text = apply_format("%s (%s%s now)", text, c.records > 0 ? "up to " : "", amount);
     } else {
         text = apply_format("%s. The count is incomplete (%s so far): %s", text, amount, c.why);
     }
@@ -265,7 +225,6 @@ json_t *config_loss_of_mirror(const struct arg_list *copied, const struct arg_li
 void config_loss_warn(const json_t *losses)
 {
     json_int_t records = 0;
-    json_int_t bytes = 0;
     size_t uncounted = 0;
     size_t n = json_array_size(losses);
 
@@ -275,25 +234,29 @@ void config_loss_warn(const json_t *losses)
             (void)fprintf(stderr, "cairn: warning: %s\n", escaped(member_text(loss, "text")));
         }
         records += json_integer_value(json_object_get(loss, "records"));
-        bytes += json_integer_value(json_object_get(loss, "bytes"));
         uncounted += !json_is_true(json_object_get(loss, "counted"));
     }
     if (n > 1 && (n > uncounted || n > CLI_REPEATED_LINES_MAX)) {
         (void)fprintf(stderr, "cairn: warning: %zu warnings in all%s: up to %s now%s\n", n,
-                      n > CLI_REPEATED_LINES_MAX ? ", which --dry-run --json lists" : "", amount_text(records, bytes),
+                      n > CLI_REPEATED_LINES_MAX ? ", which --dry-run --json lists" : "", amount_text(records),
                       uncounted > 0 ? ", plus what was not counted" : "");
         apply_release();
     }
 }
 
+bool config_loss_is_destructive(const json_t *losses)
+{
+    for (size_t i = 0; i < json_array_size(losses); i++) {
+        if (json_is_true(json_object_get(json_array_get(losses, i), "destructive"))) {
+            return true;
+        }
+    }
+    return false;
+}
+
 int config_loss_confirm(struct cli *cli, bool yes, json_t *losses)
 {
-    bool destructive = false;
-
-    for (size_t i = 0; i < json_array_size(losses); i++) {
-        destructive |= json_is_true(json_object_get(json_array_get(losses, i), "destructive"));
-    }
-    if (yes || !cli->profile_confirm || !destructive || !isatty(STDIN_FILENO) || !cli->terminal_err) {
+    if (yes || !config_loss_is_destructive(losses)) {
         return EXIT_OK;
     }
     config_loss_warn(losses);

@@ -9,16 +9,17 @@
 #include "client/cli/cli.h"
 
 #define CONFIG_LOSS_NOTE                                                                                               \
-    "A change that deletes records prints a warning with their number, also with --dry-run. With confirm = true in "   \
-    "the profile, it asks first at a terminal if anything would be lost now."
+    "A change that deletes records shows their number, also with --dry-run, and needs a confirmation or --yes. They "  \
+    "are then deleted at once."
 
 /* The losses if @topic (NULL: the cluster) got @changes. It never fails: what cannot be found out is a loss that is not
  * counted, and says why. Prints the change's other warnings. The caller owns the list. */
 json_t *config_loss_find(struct cli *cli, const char *topic, const struct cairn_setting *changes, size_t n);
 /* The same if the configs in @copied (KEY[,..]) get the values of a mirror's source, and those in @local no longer. */
 json_t *config_loss_of_mirror(const struct arg_list *copied, const struct arg_list *local);
-/* Before the change: if one of @losses is destructive, and under confirm = true, shows them, empties the list, and
- * asks. Returns like cli_confirm(). */
+bool config_loss_is_destructive(const json_t *losses);
+/* Before the change: if one of @losses is destructive, shows them, empties the list, and asks. Returns like
+ * cli_confirm(). */
 int config_loss_confirm(struct cli *cli, bool yes, json_t *losses);
 /* The text of a loss in @topic ("": any) that is not known, for the reason @why. Valid until apply_release(). */
 const char *config_loss_unknown(const char *topic, const char *why);

@@ -66,6 +66,7 @@ struct plan {
     const struct declaration *declared;
     char *name;
     bool prune;
+    bool allows_loss;   /* --allow-data-loss: what the changes delete goes at once */
     bool adopt;         /* what is declared gets @name as its owner */
     bool authoritative; /* declared users lose what the files do not give them */
     json_t *undeclared; /* what they keep otherwise */

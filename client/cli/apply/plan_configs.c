@@ -46,6 +46,7 @@ static struct plan_request config_request(const struct plan *p, bool trial)
 
     m->timeout_ms = p->live.cli->timeout_ms / 10 * 9; /* so that the node can still say why it fails */
     m->validate_only = trial;
+    m->confirmed = p->allows_loss;
     m->long_answer = true;
     return (struct plan_request){CALL_CLUSTER_CONFIG, m};
 }

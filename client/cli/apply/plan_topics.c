@@ -253,6 +253,7 @@ static struct plan_request alter_request(const struct plan *p, char *name, Topic
     *(trial ? &m->trial : &m->name) = name;
     m->configs = changes.configs;
     m->n_configs = changes.n_configs;
+    m->confirmed = p->allows_loss;
     m->timeout_ms = p->live.cli->timeout_ms / 10 * 9;
     return (struct plan_request){CALL_ALTER_TOPIC, m};
 }

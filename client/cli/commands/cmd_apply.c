@@ -189,6 +189,7 @@ static int apply(struct cli *cli, const struct apply_args *a, const struct decla
                      .declared = declared,
                      .name = admin_borrow(a->name),
                      .prune = a->prune,
+                     .allows_loss = a->allow_data_loss,
                      .adopt = a->adopt,
                      .authoritative = a->authoritative,
                      .only_checks = a->check};

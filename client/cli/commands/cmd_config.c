@@ -225,8 +225,15 @@ static int run_set(struct cli *cli, const struct command *command, int argc, cha
     }
     json_t *losses = config_loss_find(cli, NULL, changes, n);
     unsigned flags = (a.dry_run ? CAIRN_CONFIG_DRY_RUN : 0u) | (a.force ? CAIRN_CONFIG_FORCE : 0u);
+    bool asks = !a.yes && !a.dry_run && config_loss_is_destructive(losses);
 
-    rv = config_loss_confirm(cli, a.yes || a.dry_run, losses);
+    /* A change that the cluster refuses needs no confirmation. */
+    if (asks && cairn_admin_set_configs(cli->client, changes, n, flags | CAIRN_CONFIG_DRY_RUN, cli_left_ms(cli), &error) != 0) {
+        rv = cli_fail(&error);
+    } else {
+        rv = config_loss_confirm(cli, !asks, losses);
+    }
+    flags |= a.yes || asks ? ADMIN_CONFIG_CONFIRMED : 0U;
     if (rv == EXIT_OK && admin_set_configs(cli->client, changes, n, flags, cli_left_ms(cli), &response, &error) != 0) {
         rv = cli_fail(&error);
     }

@@ -11,6 +11,7 @@
 #include "client/cli/topics/partitions_warning.h"
 #include "client/cli/topics/replication.h"
 #include "client/cli/topics/topic_configs.h"
+#include "client/src/admin/admin_config.h"
 #include "client/src/admin_call.h"
 #include "proto/native/native.pb-c.h"
 
@@ -111,18 +112,34 @@ static int alter_dry_run(struct cli *cli, const char *name, const struct alter_a
     return rv;
 }
 
+/* A change that the cluster refuses needs no confirmation. */
+static int alter_configs(struct cli *cli, const char *name, const struct alter_args *a,
+                         const struct cairn_setting *settings, json_t *losses)
+{
+    bool asks = !a->yes && config_loss_is_destructive(losses);
+    enum admin_alter_mode mode = a->yes || asks ? ADMIN_ALTER_CONFIRMED : ADMIN_ALTER;
+    struct cairn_error error;
+
+    if (asks && admin_alter_topic(cli->client, name, settings, a->n_settings, ADMIN_ALTER_TRIAL, cli_left_ms(cli),
+                                  &error) != 0) {
+        return cli_fail(&error);
+    }
+    int rv = config_loss_confirm(cli, a->yes, losses);
+    if (rv == EXIT_OK &&
+        admin_alter_topic(cli->client, name, settings, a->n_settings, mode, cli_left_ms(cli), &error) != 0) {
+        return cli_fail(&error);
+    }
+    return rv;
+}
+
 static int alter_one(struct cli *cli, const char *name, const struct alter_args *a,
                      const struct cairn_setting *settings, json_t *losses)
 {
     struct cairn_error error;
-    int rv = config_loss_confirm(cli, a->yes, losses);
+    int rv = a->n_settings > 0 ? alter_configs(cli, name, a, settings, losses) : EXIT_OK;
 
     if (rv != EXIT_OK) {
         return rv;
-    }
-    if (a->n_settings > 0 &&
-        cairn_admin_alter_topic(cli->client, name, settings, a->n_settings, cli_left_ms(cli), &error) != 0) {
-        return cli_fail(&error);
     }
     config_loss_warn(losses);
     if (add_partitions(cli, name, a, &error) != 0) {

@@ -74,6 +74,7 @@ int admin_set_configs(struct cairn_client *client, const struct cairn_setting *c
     m.timeout_ms = timeout_ms / 10 * 9; /* so that the node can still say why it fails */
     m.validate_only = (flags & CAIRN_CONFIG_DRY_RUN) != 0;
     m.force = (flags & CAIRN_CONFIG_FORCE) != 0;
+    m.confirmed = (flags & ADMIN_CONFIG_CONFIRMED) != 0;
     return admin_ask(client, &m, timeout_ms, "set configs", (void *)response, error);
 }
 

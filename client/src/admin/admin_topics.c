@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "client/src/admin/admin_answer.h"
+#include "client/src/admin/admin_config.h"
 #include "client/src/admin/admin_result.h"
 #include "proto/native/native.pb-c.h"
 
@@ -55,8 +56,8 @@ int cairn_admin_create_topic(struct cairn_client *client, const struct cairn_top
     return admin_create_topic(client, spec, timeout_ms, NULL, error);
 }
 
-static int alter_topic(struct cairn_client *client, const char *name, const struct cairn_setting *configs,
-                       size_t config_count, bool trial, uint32_t timeout_ms, struct cairn_error *error)
+int admin_alter_topic(struct cairn_client *client, const char *name, const struct cairn_setting *configs,
+                      size_t config_count, enum admin_alter_mode mode, uint32_t timeout_ms, struct cairn_error *error)
 {
     Cairn__Native__AlterTopicRequest m = CAIRN__NATIVE__ALTER_TOPIC_REQUEST__INIT;
     char what[160];
@@ -70,7 +71,8 @@ static int alter_topic(struct cairn_client *client, const char *name, const stru
     if (m.configs == NULL) {
         return error_set(error, ERR_NOMEM, "%s: out of memory", what);
     }
-    *(trial ? &m.trial : &m.name) = admin_borrow(name);
+    *(mode == ADMIN_ALTER_TRIAL ? &m.trial : &m.name) = admin_borrow(name);
+    m.confirmed = mode == ADMIN_ALTER_CONFIRMED;
     m.n_configs = config_count;
     m.timeout_ms = timeout_ms;
     rv = admin_ask(client, &m, timeout_ms, what, NULL, error);
@@ -96,7 +98,7 @@ static int create_partitions(struct cairn_client *client, const char *name, uint
 int cairn_admin_alter_topic(struct cairn_client *client, const char *name, const struct cairn_setting *configs,
                             size_t config_count, uint32_t timeout_ms, struct cairn_error *error)
 {
-    return alter_topic(client, name, configs, config_count, false, timeout_ms, error);
+    return admin_alter_topic(client, name, configs, config_count, ADMIN_ALTER, timeout_ms, error);
 }
 
 int cairn_admin_create_partitions(struct cairn_client *client, const char *name, uint32_t total, uint32_t timeout_ms,
@@ -108,7 +110,11 @@ int cairn_admin_create_partitions(struct cairn_client *client, const char *name,
 int cairn_admin_check_topic_change(struct cairn_client *client, const char *name, const struct cairn_setting *configs,
                                    size_t config_count, uint32_t total, uint32_t timeout_ms, struct cairn_error *error)
 {
-    int rv = config_count > 0 ? alter_topic(client, name, configs, config_count, true, timeout_ms, error) : 0;
+    int rv = 0;
+
+    if (config_count > 0) {
+        rv = admin_alter_topic(client, name, configs, config_count, ADMIN_ALTER_TRIAL, timeout_ms, error);
+    }
     return rv != 0 || total == 0 ? rv : create_partitions(client, name, total, true, timeout_ms, error);
 }
 

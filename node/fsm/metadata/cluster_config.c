@@ -519,6 +519,15 @@ static bool changes_topic_default(const struct metadata_fsm *m, const Cairn__Com
     return false;
 }
 
+static void inherit_defaults(const struct metadata_fsm *m, struct metadata_topic *t,
+                             const Cairn__Command__MetadataCommand *command)
+{
+    struct deletion_limits old = deletion_delay_changing(t, command); /* its rules still follow the old defaults */
+
+    metadata_topic_reconfigured(m, t);
+    deletion_delay_changed(t, command, &old);
+}
+
 int metadata_apply_set_configs(struct metadata_fsm *m, const Cairn__Command__MetadataCommand *command, uint64_t index,
                                struct metadata_reply *reply)
 {
@@ -542,10 +551,10 @@ int metadata_apply_set_configs(struct metadata_fsm *m, const Cairn__Command__Met
     }
     if (changes_topic_default(m, c) && !MUTANT(DEFAULT_SKIPS_OLD_TOPICS)) {
         list_for_each (pos, &m->topics) {
-            metadata_topic_reconfigured(m, list_entry(pos, struct metadata_topic, link));
+            inherit_defaults(m, list_entry(pos, struct metadata_topic, link), command);
         }
         list_for_each (pos, &m->restorable) {
-            metadata_topic_reconfigured(m, list_entry(pos, struct metadata_topic, link));
+            inherit_defaults(m, list_entry(pos, struct metadata_topic, link), command);
         }
     }
     return rv == 0 ? mirror_removals_note_configs(m, c) : rv;

@@ -106,7 +106,8 @@ static bool same_rules(const struct metadata_topic_rules *a, const struct metada
            SAME(retention_bytes) && SAME(hold) && SAME(tier) && SAME(without_backup) && SAME(append_time) &&
            SAME(timestamp_before_max_ms) && SAME(timestamp_after_max_ms) && SAME(key_validation) &&
            SAME(value_validation) && SAME(codec) && SAME(codec_level) && SAME(record_max_bytes) && SAME(audits_reads) &&
-           once_rule_equal(&a->once, &b->once) && schedule_rules_equal(&a->schedule, &b->schedule);
+           SAME(retention_by_timestamp) && once_rule_equal(&a->once, &b->once) &&
+           schedule_rules_equal(&a->schedule, &b->schedule);
 #undef SAME
 }
 

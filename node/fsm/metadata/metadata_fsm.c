@@ -522,6 +522,7 @@ static uint32_t digest_topic(uint32_t crc, const struct metadata_topic *t)
     crc = t->restored_by == 0 ? crc : crc32c(crc, &t->restored_by, sizeof t->restored_by);
     crc = t->tiering.epoch == 0 ? crc : crc32c(crc, &t->tiering.epoch, sizeof t->tiering.epoch);
     crc = t->tiering.was_compacted ? ~crc : crc;
+    crc = t->delay.until_ms == 0 ? crc : crc32c(crc, &t->delay, sizeof t->delay);
     for (uint32_t i = 0; i < t->n_partitions; i++) {
         const struct metadata_partition *p = &t->partitions[i];
         uint64_t partition[] = {p->group, p->preferred_node, p->n_replicas, p->revision,

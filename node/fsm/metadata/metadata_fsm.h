@@ -8,6 +8,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
+#include "node/fsm/metadata/deletion_delay.h"
 #include "node/fsm/metadata/metadata_mirrors.h"
 #include "node/fsm/partition/compaction.h"
 #include "node/fsm/partition/follow.h"
@@ -144,6 +145,7 @@ struct metadata_topic_rules {
     bool deletion_protected; /* no request may delete the topic or its records */
     int64_t retention_ms;      /* -1: without a limit; also where nothing is deleted */
     int64_t retention_bytes;   /* of a partition; -1: likewise */
+    bool retention_by_timestamp; /* a record's arrival does not count for its age */
     struct retention_hold hold;
     struct tier_rules tier; /* complete only from metadata_fsm_rules() */
     bool without_backup;
@@ -175,6 +177,7 @@ struct metadata_topic {
         uint64_t epoch;     /* see struct tier_state */
         bool was_compacted; /* before a change of its configs, since TIER_METADATA_VERSION */
     } tiering;
+    struct deletion_delay delay;
     struct topic_mirroring mirroring;
     Cairn__Native__ErasedKeys *erased_keys; /* see topic_erasures.h; NULL: none */
     Cairn__Native__PartitionHold *hold;     /* see partition_hold.h; NULL: none */

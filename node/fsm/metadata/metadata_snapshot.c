@@ -124,6 +124,7 @@ static int put_topic(const struct metadata_topic *t, bool coordinators, struct s
 {
     Item item = CAIRN__STATE__METADATA_ITEM__INIT;
     Cairn__State__MetadataTopic topic = CAIRN__STATE__METADATA_TOPIC__INIT;
+    Cairn__Command__DeletionDelay delay;
     Cairn__Native__MirroredTopic mirrored;
     Cairn__Command__Setting configs[METADATA_CONFIGS_MAX];
     Cairn__Command__Setting *pointers[METADATA_CONFIGS_MAX];
@@ -147,6 +148,7 @@ static int put_topic(const struct metadata_topic *t, bool coordinators, struct s
     topic.deleted_ms = t->deleted_ms;
     topic.erased_keys = t->erased_keys;
     topic.hold = t->hold;
+    topic.delay = deletion_delay_encode(&t->delay, &delay);
     topic.mirrored = metadata_mirroring_encode(&t->mirroring, &mirrored);
     item.kind_case = CAIRN__STATE__METADATA_ITEM__KIND_TOPIC;
     item.topic = &topic;

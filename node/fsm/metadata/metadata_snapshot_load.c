@@ -145,6 +145,9 @@ static int take_topic(struct metadata_fsm *m, const Cairn__State__MetadataTopic 
     t->tiering.was_compacted = from->was_compacted;
     t->deleted_ms = from->deleted_ms;
     m->restoring.n_partitions = from->partitions;
+    if (deletion_delay_restore(&t->delay, from->delay) != 0) {
+        return ERR_MALFORMED;
+    }
     return from->coordinators ? 0 : metadata_restore_configs(t, from->configs, from->n_configs);
 }
 

@@ -618,6 +618,7 @@ int metadata_apply_alter_topic(struct metadata_fsm *m, const Cairn__Command__Met
     if (!metadata_tier_accepts(m, &item->topic, c->set, c->n_set, reply)) {
         return 0;
     }
+    struct deletion_limits old = deletion_delay_changing(&item->topic, command);
     for (size_t i = 0; i < c->n_set; i++) {
         if (c->set[i]->value[0] == '\0') {
             unset_config(&item->topic, c->set[i]->key);
@@ -627,6 +628,7 @@ int metadata_apply_alter_topic(struct metadata_fsm *m, const Cairn__Command__Met
     }
     take_origin(m, &item->topic, &c->origin_id);
     metadata_topic_reconfigured(m, &item->topic);
+    deletion_delay_changed(&item->topic, command, &old);
     metadata_changes_add_topic(m, &item->topic);
     return 0;
 }

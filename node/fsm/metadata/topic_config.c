@@ -197,7 +197,7 @@ static bool value_allowed(const struct topic_config_key *k, const char *value)
 bool topic_config_is_cairns(const char *key)
 {
     static const char *const prefixes[] = {"audit.", "backup.",         "confluent.", "deletion.", "managed.",
-                                           "once.",  "retention.hold.", "schedule.",  "schema."};
+                                           "once.",  "retention.hold.", "schedule.",  "schema.",   "retention.by."};
 
     for (size_t i = 0; i < sizeof prefixes / sizeof prefixes[0]; i++) {
         if (strncmp(key, prefixes[i], strlen(prefixes[i])) == 0) {
@@ -336,6 +336,18 @@ const char *topic_config_to_kafka(const char *key, const char *value)
 bool topic_config_list_has(const char *list, const char *word)
 {
     return list_has(list, word, strlen(word));
+}
+
+bool topic_config_list_has_all(const char *list, const char *words)
+{
+    for (const char *word = words + strspn(words, ","); *word != '\0'; word += strspn(word, ",")) {
+        size_t size = strcspn(word, ",");
+        if (!list_has(list, word, size)) {
+            return false;
+        }
+        word += size;
+    }
+    return true;
 }
 
 /* ---- what the configs demand ------------------------------------------------------------------------------------- */

@@ -60,5 +60,6 @@ void topic_rules_derive(struct metadata_topic *t);
 
 /* Is @word one of the comma-separated words of @list? */
 bool topic_config_list_has(const char *list, const char *word);
+bool topic_config_list_has_all(const char *list, const char *words);
 
 #endif

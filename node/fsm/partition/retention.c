@@ -1,24 +1,59 @@
 #include "node/fsm/partition/retention.h"
 
+#include <stdckdint.h>
+#include <sys/param.h>
+
+#include "node/fsm/partition/follow.h"
 #include "node/fsm/partition/partition_tier.h"
 #include "proto/base/mutant.h"
 
-/* A timestamp that was in the future, and is not now, may have been right: then the clock of the leader was wrong, and
- * it appended the records too early. */
-static bool is_older(const struct batch_part *part, int64_t now_ms, int64_t limit_ms)
+static bool counts_from_append(const struct batch_part *part, int64_t end, const struct partition_fsm *p,
+                               const struct retention_limits *limits)
 {
-    int64_t newest_ms = part->time_max > part->newest_ms && part->time_max <= now_ms ? part->time_max : part->newest_ms;
-
-    return limit_ms >= 0 && now_ms - newest_ms > limit_ms;
+    if (limits->by_timestamp) {
+        return false;
+    }
+    if (limits->source == RETENTION_NO_SOURCE || (!follow_is_following(p) && end > follow_state_of(p)->copied_end)) {
+        return !MUTANT(AGE_IGNORES_ARRIVAL);
+    }
+    /* If a Cairn cluster still had records with such old timestamps, they had arrived there later. */
+    return limits->source == RETENTION_SOURCE_CAIRN && part->last_ms - part->newest_ms > limits->ms;
 }
 
-/* The time of entries does not go back. So if an earlier leader's clock was ahead, new appends are in the future. One
- * that is far in the future is not new either: that clock was wrong. */
-static bool is_new(const struct batch_part *part, int64_t now_ms, int64_t limit_ms)
+/* A timestamp far in the future is ignored until then, or one wrong clock of a producer would keep the log for ever. */
+static int64_t timestamp_of(const struct batch_part *part, const struct retention_limits *limits, int64_t now_ms)
 {
-    int64_t stay_ms = limit_ms < RETENTION_STAY_MS ? limit_ms : RETENTION_STAY_MS;
-    int64_t age_ms = now_ms - part->last_ms;
-    return age_ms <= stay_ms && age_ms >= -RETENTION_AHEAD_MS && !MUTANT(DELETE_OLD_AT_ONCE);
+    if (part->time_max <= now_ms || part->time_max - part->last_ms <= limits->ahead_ms) {
+        return MAX(part->time_max, part->newest_ms);
+    }
+    return part->newest_ms;
+}
+
+int64_t retention_expiry_ms(const struct batch_part *part, int64_t end, const struct partition_fsm *p,
+                            const struct retention_limits *limits, int64_t now_ms)
+{
+    int64_t stay_ms = limits->ms;
+    int64_t by_timestamp_ms;
+    int64_t by_append_ms;
+
+    if (limits->ms < 0 || ckd_add(&by_timestamp_ms, timestamp_of(part, limits, now_ms), limits->ms)) {
+        return INT64_MAX;
+    }
+    /* The time of entries does not go back. So if an earlier leader's clock was ahead, new appends are in the future.
+     * One that is far in the future does not count: that clock was wrong. */
+    if (part->last_ms - now_ms > RETENTION_AHEAD_MS || MUTANT(DELETE_OLD_AT_ONCE)) {
+        return by_timestamp_ms;
+    }
+    if (!counts_from_append(part, end, p, limits)) {
+        if (limits->is_preview) {
+            return by_timestamp_ms;
+        }
+        stay_ms = MIN(stay_ms, RETENTION_STAY_MS);
+    }
+    if (ckd_add(&by_append_ms, part->last_ms, stay_ms)) {
+        return INT64_MAX;
+    }
+    return MAX(by_timestamp_ms, by_append_ms);
 }
 
 /* A known bug for the simulator to find. */
@@ -35,12 +70,13 @@ int64_t retention_find_local_start(const struct batch_index *b, const struct par
     for (size_t i = 0; i < b->n; i++) {
         bool is_last = i + 1 == b->n;
         int64_t bytes_after = is_last ? 0 : b->bytes - b->parts[i + 1].bytes_before;
-        bool is_old = is_older(&b->parts[i], now_ms, limits->ms) && !is_new(&b->parts[i], now_ms, limits->ms);
+        int64_t end = is_last ? partition_fsm_high_watermark(p) : b->parts[i + 1].base_offset;
+        bool is_old = now_ms > retention_expiry_ms(&b->parts[i], end, p, limits, now_ms);
         bool is_too_much = limits->bytes >= 0 && bytes_after >= limits->bytes;
         if (!is_old && !is_too_much && !is_mutant(b, i, limits)) {
             break;
         }
-        start = is_last ? partition_fsm_high_watermark(p) : b->parts[i + 1].base_offset;
+        start = end;
     }
     return start;
 }
@@ -55,7 +91,7 @@ static int64_t find_remote_start(const struct partition_fsm *p, const struct ret
         const struct tier_segment *s = &t->segments[i];
         struct batch_part part = {
             .last_ms = s->summary.last_ms, .newest_ms = s->summary.newest_ms, .time_max = s->summary.time_max};
-        bool is_old = is_older(&part, now_ms, limits->ms) && !is_new(&part, now_ms, limits->ms);
+        bool is_old = now_ms > retention_expiry_ms(&part, s->ref.name.end, p, limits, now_ms);
         bool is_too_much = limits->bytes >= 0 && partition_fsm_bytes(p) - s->bytes_end >= limits->bytes;
         if (!is_old && !is_too_much) {
             break;

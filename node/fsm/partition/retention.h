@@ -6,26 +6,37 @@
 
 #include "node/fsm/partition/batch_index.h"
 
-#define RETENTION_STAY_MS 300000 /* see retention_find_start() */
+#define RETENTION_STAY_MS 300000 /* see retention_expiry_ms() */
 #define RETENTION_AHEAD_MS 3600000 /* an append may be this far in the future, and be new */
 #define RETENTION_GROWTH_PART 8 /* see retention_has_grown() */
 #define RETENTION_GROWTH_PART_COMPACTED 32
 #define RETENTION_GROWTH_MIN_BYTES (1 << 20)
 
-/* -1: no limit */
+/* Whose records a mirror has copied into the partition. */
+enum retention_source { RETENTION_NO_SOURCE, RETENTION_SOURCE_KAFKA, RETENTION_SOURCE_CAIRN };
+
 struct retention_limits {
-    int64_t ms;
+    int64_t ms; /* these two: -1 is no limit */
     int64_t bytes;
+    bool by_timestamp; /* retention.by.timestamp */
+    bool is_preview;   /* what waits only for RETENTION_STAY_MS counts as deleted */
+    enum retention_source source;
+    int64_t ahead_ms; /* a timestamp counts while it is in the future, if it was at most so far ahead at its append */
 };
+
+/* The time after which @part, which ends before the offset @end, is too old. INT64_MAX: never.
+ *
+ * A record's age counts from the later of its timestamp and its append (I19). A restore keeps the times of appends, but
+ * a mirror cannot know them, so its copies count from their timestamps, as all records do with @limits->by_timestamp.
+ * Consumers shall read those too: none goes within RETENTION_STAY_MS of its append, or within @limits->ms if that is
+ * shorter. */
+int64_t retention_expiry_ms(const struct batch_part *part, int64_t end, const struct partition_fsm *p,
+                            const struct retention_limits *limits, int64_t now_ms);
 
 /* The offset at which the log should start at the time @now_ms. Not above the log start: nothing is to be deleted.
  *
- * The oldest part goes while its newest record is older than @limits->ms, or while the rest still has @limits->bytes.
- * The first part that stays keeps all that follow, whatever their age.
- *
- * Records may be old already when they are appended, for example copies. Those who follow the partition shall read
- * them, too: so by its age, nothing goes within RETENTION_STAY_MS of its append, or within @limits->ms if that is
- * shorter. */
+ * The oldest part goes while it is too old, or while the rest still has @limits->bytes. The first part that stays keeps
+ * all that follow, whatever their age. */
 int64_t retention_find_start(const struct batch_index *b, const struct partition_fsm *p,
                              const struct retention_limits *limits, int64_t now_ms);
 

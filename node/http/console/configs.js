@@ -1,8 +1,14 @@
 // The cluster configs.
 import {action, actions, change, configValue, field, html, listPage, many, none, note, post, sentences, textOf, use, word} from './common.js'
 import {needsOnCluster} from './rights.js'
+import {amount} from './topic.js'
 
 const LOSSES_SHOWN = 5
+
+async function effect(loss) {
+  const deleted = loss.deletes ? `. ${await amount(encodeURIComponent(loss.topic), loss)}` : ''
+  return [loss.topic ? `Topic ${loss.topic}` : 'Cluster', loss.text ? `This change ${loss.text}${deleted}` : `May lose records: ${loss.unknown}`]
+}
 
 // A name with * is a pattern, in which the user fills in a group, a listener or a node.
 const edit = c => change({
@@ -15,14 +21,14 @@ const edit = c => change({
     const changes = {[name]: value = value.trim()}
     if (name === c.name && value === (c.source === 'cluster' ? c.value : '')) return {}
     const {losses, warnings} = await post('configs', {changes, validate_only: true})
-    const effects = losses.slice(0, LOSSES_SHOWN).map(l => [l.topic ? `Topic ${l.topic}` : 'Cluster', l.text ? `This change ${l.text}` : `May lose records: ${l.unknown}`])
+    const effects = await Promise.all(losses.slice(0, LOSSES_SHOWN).map(effect))
     return {
       facts: [[name, `${c.effective || 'none'} → ${value || 'default'}`], ...effects,
         ...losses.length > LOSSES_SHOWN ? [['Also affected', many(losses.length - LOSSES_SHOWN, 'more topic')]] : []],
       warning: sentences(warnings),
       confirm: losses.length > 0 && name,
-      command: 'cairn config alter ' + word(`${name}=${value}`),
-      run: () => post('configs', {changes}).then(() => `Changed ${name}.`),
+      command: 'cairn config alter ' + word(`${name}=${value}`) + (losses.length > 0 ? ' --yes' : ''),
+      run: () => post('configs', {changes, confirmed: losses.length > 0}).then(() => `Changed ${name}.`),
     }
   },
 })

@@ -58,17 +58,11 @@ const grow = ({id, name}, now) => change({
 })
 
 // Counts the records beyond the limits of a loss, which the node has found.
-async function amount(id, {retention_ms, retention_bytes, tiered}) {
-  const [{partitions}, starts, ends] = await Promise.all([get('topics/' + id), offsetsAt(id, -2), offsetsAt(id, -1)])
-  const now = Date.now(), limit = Math.max(0, now - retention_ms)
-  const [recent, future] = retention_ms < 0 ? [starts, ends] : await Promise.all([offsetsAt(id, limit), offsetsAt(id, now + 1)])
-  // Timestamps in the future protect no record: see first_kept() in client/cli/apply/config_loss.c.
-  const doubtful = i => future[i] < ends[i] && !(partitions[i]?.oldest_ms >= limit)
-  const cuts = recent.map((offset, i) => Math.max(doubtful(i) && future[i] === offset ? ends[i] : offset, !tiered && partitions[i]?.tiered?.local_start || 0))
-  const over = retention_bytes < 0 ? 0 : sum(partitions, p => Math.max(0, (p.tiered?.total_bytes ?? p.bytes) - retention_bytes))
-  return `Up to ${many(sum(cuts, n => n) - sum(starts, n => n), 'record')} now${over ? ` plus, for the size limit, ${bytes(over)} of the oldest records` : ''}${
-    cuts.some((offset, i) => doubtful(i) && offset < ends[i]) ? '; possibly more, because some timestamps are in the future' : ''}${
-    partitions.some(p => p.bytes == null) ? '; possibly more, because some leaders have not answered' : ''}`
+export async function amount(id, {retention_ms, retention_bytes, tiered, by_timestamp}) {
+  const exact = limit => Math.min(limit, Number.MAX_SAFE_INTEGER)
+  const limits = new URLSearchParams({preview: true, retention_ms: exact(retention_ms), retention_bytes: exact(retention_bytes), tiered, by_timestamp})
+  const {preview: {records, unanswered}} = await get(`topics/${id}?limit=1&${limits}`)
+  return `Up to ${many(records, 'record')} now${unanswered ? '; possibly more, because some leaders have not answered' : ''}`
 }
 
 const configure = ({id, name}, {key, value: now, source}) => change({
@@ -85,8 +79,8 @@ const configure = ({id, name}, {key, value: now, source}) => change({
         ...loss?.deletes ? [['Deleted', await amount(id, loss)]] : [], await readers(id)],
       warning: sentences(warnings),
       confirm: loss && name,
-      command: `cairn topic alter ${word(name)} --config ${word(`${key}=${value}`)}`,
-      run: () => post(`topics/${id}/configs`, {configs}).then(() => `Changed ${key}.`),
+      command: `cairn topic alter ${word(name)} --config ${word(`${key}=${value}`)}${loss ? ' --yes' : ''}`,
+      run: () => post(`topics/${id}/configs`, {configs, confirmed: !!loss}).then(() => `Changed ${key}.`),
     }
   },
 })

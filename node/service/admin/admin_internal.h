@@ -19,6 +19,7 @@ struct admin_feature {
     bool allocating;
     struct cluster_proposal allocation;
     struct list initializing; /* struct service_init_producer */
+    struct list config_notes; /* see config_change.h */
     /* per client address: the time at which its partitions no longer count against its rate */
     uint64_t auto_create_paid_ms[SERVICE_AUTO_CREATE_CLIENTS];
     uint64_t auto_create_all_paid_ms;

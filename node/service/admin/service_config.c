@@ -6,7 +6,9 @@
 
 #include "node/fsm/metadata/queue_rules.h"
 #include "node/service/admin/admin_internal.h"
+#include "node/service/admin/config_change.h"
 #include "node/service/admin/mirror_ownership.h"
+#include "node/service/admin/service_review.h"
 #include "node/service/service_internal.h"
 #include "node/service/admin/service_lockout.h"
 #include "node/service/keyring/service_keyring.h"
@@ -209,6 +211,7 @@ static void stored(struct cluster_proposal *proposal, int error, const struct me
     struct service_config *c = container_of(proposal, struct service_config, proposal);
 
     list_remove(&c->changing.link);
+    config_change_audit(c->service, c->ctx, c->note, error);
     snprintf(c->text, sizeof c->text, "%s", reply != NULL ? reply->text : "");
     finish(c, error);
 }
@@ -238,6 +241,7 @@ static void propose(struct service_config *c)
     Cairn__Command__Setting settings[2 * SERVICE_CONFIG_CHANGES_MAX];
     Cairn__Command__Setting *pointers[2 * SERVICE_CONFIG_CHANGES_MAX];
     char keys[SERVICE_CONFIG_CHANGES_MAX][CLUSTER_CONFIG_KEY_SIZE];
+    Cairn__Command__DeletionDelay delay;
     uint32_t n = c->n_changes;
 
     for (uint32_t i = 0; i < c->n_changes; i++) {
@@ -247,6 +251,14 @@ static void propose(struct service_config *c)
         } else if (cluster_config_find(c->changes[i].key, NULL) == CLUSTER_CONFIG_BUCKET_KEY) {
             changes[n++] = (struct metadata_setting){fingerprint, c->bucket.fingerprint};
         }
+    }
+    c->note = config_change_note(c->service, NULL, changes, n);
+    if (c->note == NULL) {
+        finish(c, ERR_NOMEM);
+        return;
+    }
+    if (!c->confirmed) {
+        config_change_delay(c->service, &command, &delay);
     }
     for (uint32_t i = 0; i < n; i++) {
         cairn__command__setting__init(&settings[i]);
@@ -386,6 +398,9 @@ static void current(struct cluster_barrier *barrier, int error)
     }
     if (error == 0) {
         error = cluster_config_check_together(service_metadata(c->service), c->changes, c->n_changes, c->text);
+    }
+    if (error == 0) {
+        error = service_check_protected_heirs(c);
     }
     if (error == 0 && lockout_possible(c)) {
         service_census(c->service, 0, c->changes, c->n_changes, counted, c);

@@ -14,6 +14,7 @@ struct service_config {
     uint32_t n_changes;                     /* 0: only read */
     bool validate_only;
     bool force; /* also make a change that looks harmful */
+    bool confirmed; /* as in struct service_topic */
     uint32_t timeout_ms;
     void (*done)(struct service_config *c);
     /* results */
@@ -27,6 +28,7 @@ struct service_config {
     struct service_bucket_check bucket;
     struct cluster_proposal proposal;
     struct service_change changing;
+    struct config_note *note;
 };
 
 /* @done runs exactly once. Errors: those of cluster_config_check(), cluster_barrier() and cluster_propose(). */

@@ -89,22 +89,31 @@ static bool warn_of_delivery(ChangeReview *review, const struct metadata_topic *
     return review_warn(review, text);
 }
 
-ChangeReview *service_review_topic(const struct service_topic *t)
+/* A copy of @t with other configs, which it borrows. Its rules are still those of @t. */
+static struct metadata_topic topic_with(const struct metadata_topic *t, const struct metadata_setting *changes,
+                                        uint32_t n)
 {
-    const struct metadata_fsm *m = service_metadata(t->service);
-    const struct metadata_topic *before = metadata_fsm_topic(m, &t->topic_id);
-    struct metadata_topic after = *before;
-    struct change change = {{.value = value_of}, m, before, &after, NULL, 0};
-    ChangeReview *review = review_new(t->configs, t->n_configs);
+    struct metadata_topic after = *t;
 
     after.n_configs = 0;
     for (const struct loss_key *k = loss_keys; k->key != NULL; k++) {
-        const char *value = changed(t->configs, t->n_configs, k->key, metadata_topic_config_set(before, k->key));
+        const char *value = changed(changes, n, k->key, metadata_topic_config_set(t, k->key));
         if (value != NULL && after.n_configs < METADATA_CONFIGS_MAX) {
             after.configs[after.n_configs++] =
                 (struct metadata_setting){(char *)(uintptr_t)k->key, (char *)(uintptr_t)value};
         }
     }
+    return after;
+}
+
+ChangeReview *service_review_topic(const struct service_topic *t)
+{
+    const struct metadata_fsm *m = service_metadata(t->service);
+    const struct metadata_topic *before = metadata_fsm_topic(m, &t->topic_id);
+    struct metadata_topic after = topic_with(before, t->configs, t->n_configs);
+    struct change change = {{.value = value_of}, m, before, &after, NULL, 0};
+    ChangeReview *review = review_new(t->configs, t->n_configs);
+
     review = kept_if(review != NULL && warn_of_delivery(review, before, &after), review);
     return kept_if(review != NULL && review_topic(review, before->name, &change.base), review);
 }
@@ -141,17 +150,25 @@ static bool review_heir(ChangeReview *review, const struct service_config *c, co
     return loss != NULL;
 }
 
+/* Whether the request changes a default that can lose something in topics. */
+static bool may_lose(const struct service_config *c)
+{
+    for (uint32_t i = 0; i < c->n_changes; i++) {
+        if (loss_rule_of(c->changes[i].key) != LOSS_NONE) {
+            return true;
+        }
+    }
+    return false;
+}
+
 static bool review_heirs(ChangeReview *review, const struct service_config *c)
 {
     const struct metadata_fsm *m = service_metadata(c->service);
     const struct list *lists[] = {metadata_fsm_topics(m), metadata_fsm_restorable_topics(m)};
     bool some_hidden = false;
-    bool matters = false;
+    bool matters = may_lose(c);
     bool ok = true;
 
-    for (uint32_t i = 0; i < c->n_changes; i++) {
-        matters |= loss_rule_of(c->changes[i].key) != LOSS_NONE;
-    }
     for (size_t i = 0; matters && i < sizeof lists / sizeof lists[0]; i++) {
         list_for_each (pos, lists[i]) {
             ok = ok && review_heir(review, c, list_entry(pos, struct metadata_topic, link), &some_hidden);
@@ -214,4 +231,60 @@ ChangeReview *service_review_configs(const struct service_config *c)
                        review_retention(review, c, CLUSTER_CONFIG_DELETED_TOPIC_RETENTION_MS) &&
                        review_heirs(review, c),
                    review);
+}
+
+/* ---- changes that are not made ----------------------------------------------------------------------------------- */
+
+bool service_reset_deletes(const struct metadata_topic *t, const struct metadata_setting *changes, uint32_t n,
+                           const char *key)
+{
+    static char empty[] = "";
+    struct metadata_topic before = topic_with(t, changes, n);
+    struct metadata_topic after = topic_with(&before, &(struct metadata_setting){(char *)(uintptr_t)key, empty}, 1);
+    struct change change = {{.value = value_of}, t->cluster, &before, &after, NULL, 0};
+
+    return loss_deleting_key(&change.base) != NULL;
+}
+
+int service_check_protected_topic(struct service_topic *t, const struct metadata_topic *before)
+{
+    struct metadata_topic after = topic_with(before, t->configs, t->n_configs);
+    struct change change = {{.value = value_of}, before->cluster, before, &after, NULL, 0};
+
+    if (!before->rules.deletion_protected ||
+        strcmp(metadata_topic_config(&after, "deletion.protection"), "true") != 0) {
+        return 0;
+    }
+    const struct loss_key *k = loss_deleting_key(&change.base);
+    if (k == NULL) {
+        return 0;
+    }
+    (void)snprintf(t->text, sizeof t->text,
+                   "topic \"%.100s\" is protected, and this change of %.32s would delete records: set "
+                   "deletion.protection=false first",
+                   before->name, k->key);
+    return ERR_REFUSED;
+}
+
+int service_check_protected_heirs(struct service_config *c)
+{
+    const struct metadata_fsm *m = service_metadata(c->service);
+
+    if (!may_lose(c)) {
+        return 0;
+    }
+    list_for_each (pos, metadata_fsm_topics(m)) {
+        const struct metadata_topic *t = list_entry(pos, struct metadata_topic, link);
+        struct change change = {{.value = value_of}, m, t, t, c->changes, c->n_changes};
+        const struct loss_key *k = t->rules.deletion_protected ? loss_deleting_key(&change.base) : NULL;
+
+        if (k != NULL) {
+            (void)snprintf(c->text, sizeof c->text,
+                           "this default would delete records of the protected topic \"%.100s\": first give it its own "
+                           "%.32s, or set its deletion.protection=false",
+                           service_sees_topic(c->service, c->ctx, t->name) ? t->name : "(hidden by ACLs)", k->key);
+            return ERR_REFUSED;
+        }
+    }
+    return 0;
 }

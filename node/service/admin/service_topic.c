@@ -452,7 +452,7 @@ void service_read_metadata(struct service *s, const struct service_context *ctx,
 }
 
 int service_topic_ends(struct service *s, const struct service_context *ctx, const struct uuid *id,
-                       struct cluster_log_ends *ask)
+                       const struct retention_preview *preview, struct cluster_log_ends *ask)
 {
     const struct metadata_topic *t = metadata_fsm_topic(service_metadata(s), id);
 
@@ -467,6 +467,7 @@ int service_topic_ends(struct service *s, const struct service_context *ctx, con
     ask->n = t->n_partitions;
     for (uint32_t i = 0; i < ask->n; i++) {
         ask->ends[i].group = t->partitions[i].group;
+        ask->ends[i].preview = *preview;
     }
     cluster_log_ends(service_cluster(s), ask);
     return 0;
@@ -611,5 +612,6 @@ int service_init_admin(struct service *s)
     }
     s->admin->service = s;
     list_init(&s->admin->initializing);
+    list_init(&s->admin->config_notes);
     return 0;
 }

@@ -49,6 +49,7 @@ struct service_topic {
     uint32_t nodes_partitions;
     const Cairn__Native__PartitionHold *hold; /* more partitions: they are held. Borrowed; NULL: they are not */
     bool validate_only;
+    bool confirmed;          /* alter: the user has agreed to what the change deletes, so that is not delayed */
     bool automatic;          /* create: a client has only asked for the topic's metadata */
     bool purge;              /* delete: the topic does not stay restorable */
     bool over_quota_allowed; /* the client does not know ERR_THROTTLED; its door makes it wait afterwards */
@@ -61,6 +62,7 @@ struct service_topic {
     /* used by the service */
     struct cluster_proposal proposal;
     struct cluster_barrier barrier;
+    struct config_note *note;
     struct service_wait leaders;
     uint32_t n_led; /* the first partitions, whose leaders are known */
     uint64_t deadline_ms;
@@ -71,7 +73,7 @@ void service_delete_topic(struct service *s, const struct service_context *ctx, 
 /* Raise the topic's number of partitions to @partitions. @nodes, if set, names the nodes of the new ones. Ends like
  * service_create_topic(). */
 void service_create_partitions(struct service *s, const struct service_context *ctx, struct service_topic *t);
-/* Set @configs. An empty value resets a config to its default. */
+/* Set @configs. An empty value resets a config to its default. Errors: also ERR_REFUSED, for deletion.protection. */
 void service_alter_topic(struct service *s, const struct service_context *ctx, struct service_topic *t);
 /* Make this node's metadata current, then call @done. For describing and listing. Errors: those of
  * cluster_barrier(). */
@@ -80,7 +82,7 @@ void service_read_metadata(struct service *s, const struct service_context *ctx,
  * some may be missing. ask->done runs once, perhaps inside the call; then the caller frees ask->ends. Errors:
  * ERR_NOMEM, ERR_UNKNOWN_TOPIC; nothing was asked. */
 int service_topic_ends(struct service *s, const struct service_context *ctx, const struct uuid *id,
-                       struct cluster_log_ends *ask) MUST_USE;
+                       const struct retention_preview *preview, struct cluster_log_ends *ask) MUST_USE;
 
 /* ---- topics that are created because a client asks for them ------------------------------------------------------ */
 

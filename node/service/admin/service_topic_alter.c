@@ -5,7 +5,9 @@
 
 #include "node/fsm/metadata/partition_hold.h"
 #include "node/service/admin/admin_internal.h"
+#include "node/service/admin/config_change.h"
 #include "node/service/admin/mirror_ownership.h"
+#include "node/service/admin/service_review.h"
 #include "node/service/queue/service_queue.h"
 #include "proto/native/merge.h"
 
@@ -140,17 +142,28 @@ void service_create_partitions(struct service *s, const struct service_context *
 
 static void altered(struct cluster_proposal *proposal, int error, const struct metadata_reply *reply)
 {
-    service_topic_finish(container_of(proposal, struct service_topic, proposal), error,
-                         reply == NULL ? NULL : reply->text);
+    struct service_topic *t = container_of(proposal, struct service_topic, proposal);
+
+    config_change_audit(t->service, t->ctx, t->note, error);
+    service_topic_finish(t, error, reply == NULL ? NULL : reply->text);
 }
 
-static void propose_configs(struct service_topic *t)
+static void propose_configs(struct service_topic *t, const struct metadata_topic *topic)
 {
+    Cairn__Command__DeletionDelay delay;
     Cairn__Command__MetadataCommand command = CAIRN__COMMAND__METADATA_COMMAND__INIT;
     Cairn__Command__AlterTopic alter = CAIRN__COMMAND__ALTER_TOPIC__INIT;
     Cairn__Command__Setting settings[METADATA_CONFIGS_MAX];
     Cairn__Command__Setting *pointers[METADATA_CONFIGS_MAX];
 
+    t->note = config_change_note(t->service, topic, t->configs, t->n_configs);
+    if (t->note == NULL) {
+        service_topic_finish(t, ERR_NOMEM, NULL);
+        return;
+    }
+    if (!t->confirmed) {
+        config_change_delay(t->service, &command, &delay);
+    }
     for (uint32_t i = 0; i < t->n_configs; i++) {
         cairn__command__setting__init(&settings[i]);
         settings[i].key = t->configs[i].key;
@@ -183,10 +196,13 @@ static void alter_known(struct cluster_barrier *barrier, int error)
         return;
     }
     rv = mirror_check_config_changes(topic, t->configs, t->n_configs, t->text);
+    if (rv == 0) {
+        rv = service_check_protected_topic(t, topic);
+    }
     if (rv != 0 || t->validate_only || t->n_configs == 0) {
         service_topic_finish(t, rv, NULL);
     } else {
-        propose_configs(t);
+        propose_configs(t, topic);
     }
 }
 

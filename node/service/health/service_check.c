@@ -19,6 +19,7 @@ static void (*const local_checks[])(struct check *c) = {
     check_own_condition,
     check_metadata_copy,
     check_held_partitions,
+    check_deletions,
     check_refusals,
     check_rules,
     check_oidc,

@@ -58,6 +58,8 @@ const char *check_missing_key_fix(const struct check *c);
 void check_restore(struct check *c);
 /* check_damage.c */
 void check_damage(struct check *c);
+/* check_deletions.c */
+void check_deletions(struct check *c);
 /* check_headroom.c */
 void check_headroom(struct check *c);
 /* check_holds.c */

@@ -70,10 +70,11 @@ static void preview_retention(struct task *task)
     for (; e->ends.n < round->n_partitions; e->ends.n++) {
         const struct job_partition *p = &round->partitions[e->ends.n];
         const struct metadata_topic *t = topic_of(round, p);
-        e->ends.ends[e->ends.n] = (struct cluster_log_end){
-            .group = p->group,
-            .offset = INT64_MAX,
-            .preview = {{t->rules.retention_ms, t->rules.retention_bytes}, service_wall_ms(round->service) + AHEAD_MS}};
+        e->ends.ends[e->ends.n] =
+            (struct cluster_log_end){.group = p->group,
+                                     .offset = INT64_MAX,
+                                     .preview = {{.ms = t->rules.retention_ms, .bytes = t->rules.retention_bytes},
+                                                 service_wall_ms(round->service) + AHEAD_MS}};
     }
     task_op_begin(task, &e->previewing, NULL);
     cluster_log_ends(service_cluster(round->service), &e->ends);
@@ -107,9 +108,10 @@ static void preview_holds(struct task *task)
     for (uint32_t i = 0; i < e->ends.n; i++) {
         const struct metadata_topic *t = topic_of(round, &round->partitions[i]);
         int64_t beyond = e->ends.ends[i].bytes - (t != NULL ? t->rules.hold.max_bytes : 0);
-        ends[i] = (struct cluster_log_end){.group = round->partitions[i].group,
-                                           .offset = INT64_MAX,
-                                           .preview = {{-1, MAX(beyond, 0)}, service_wall_ms(round->service)}};
+        ends[i] =
+            (struct cluster_log_end){.group = round->partitions[i].group,
+                                     .offset = INT64_MAX,
+                                     .preview = {{.ms = -1, .bytes = MAX(beyond, 0)}, service_wall_ms(round->service)}};
     }
     e->held = (struct cluster_log_ends){.ends = ends, .n = e->ends.n, .rough = true, .done = holds_previewed};
     task_op_begin(task, &e->previewing, NULL);

@@ -11,6 +11,7 @@
 #include <sys/param.h>
 
 #include "node/fsm/metadata/cluster_config.h"
+#include "node/service/admin/config_change.h"
 #include "node/service/mirror/mirror_job.h"
 #include "node/service/mirror/mirror_rules.h"
 #include "node/service/mirror/mirror_run.h"
@@ -279,8 +280,10 @@ static void alter_topic(struct mirror_discovery *d, const struct metadata_topic 
 {
     Cairn__Command__MetadataCommand command = CAIRN__COMMAND__METADATA_COMMAND__INIT;
     Cairn__Command__AlterTopic alter = CAIRN__COMMAND__ALTER_TOPIC__INIT;
+    Cairn__Command__DeletionDelay delay;
     struct uuid id = t->id;
 
+    config_change_delay(d->service, &command, &delay); /* the change may still be cancelled at the source */
     alter.topic_id = (ProtobufCBinaryData){sizeof id.bytes, id.bytes};
     alter.set = changes->pointers;
     alter.n_set = changes->n;

@@ -147,7 +147,8 @@ static void request_log_ends(struct service_restore *r)
         const struct metadata_topic *t = list_entry(pos, struct metadata_topic, link);
         struct cluster_log_end end = {
             .offset = INT64_MAX,
-            .preview = {{t->rules.retention_ms, t->rules.retention_bytes}, service_wall_ms(s) + RETENTION_STAY_MS},
+            .preview = {{.ms = t->rules.retention_ms, .bytes = t->rules.retention_bytes},
+                        service_wall_ms(s) + RETENTION_STAY_MS},
         };
         for (uint32_t i = 0; i < t->n_partitions && restore_job_has_topic(m, t); i++) {
             end.group = t->partitions[i].group;

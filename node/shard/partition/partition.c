@@ -495,6 +495,10 @@ void partition_configure_run(struct shard *shard, struct shard_op *op)
     if (p != NULL) {
         bool is_released = p->settings.held && !configure->settings.held;
 
+        if (p->settings.delay.until_ms != configure->settings.delay.until_ms) {
+            p->delay_known_ms = env_now_ms(shard->env);
+            p->is_delayed = true;
+        }
         p->settings = configure->settings;
         partition_retention_due(p);
         if (p->settings.topic_deleted || is_released) {

@@ -270,6 +270,7 @@ void partition_describe_run(struct shard *shard, struct shard_op *op);
 struct partition_settings {
     uint32_t message_max_bytes; /* never 0 */
     struct retention_limits retention;
+    struct delayed_rules delay;
     struct retention_hold hold;
     struct tier_rules tier;
     struct compaction_rules compaction;

@@ -58,6 +58,7 @@ struct partition {
     struct traffic traffic;
     struct sustained sustained;
     struct group_proposal retention_proposal;
+    uint64_t delay_known_ms;         /* when it learned of settings.delay, by the monotonic clock */
     struct list compaction_link;     /* in compactor.waiting */
     struct list held_link;           /* in compactor.held or held_for_cleaner */
     struct partition_merge *merge;   /* of another replica's extract; NULL: none */
@@ -75,6 +76,7 @@ struct partition {
     int64_t plain_end;        /* a round of erasure needs a pass, and an extract up to this offset; 0: it needs none */
     uint8_t compaction_pause; /* checks until it gets another pass */
     bool compacted_last;      /* the last check has proposed a command of compaction */
+    bool is_delayed;          /* settings.delay may not have ended */
     bool retention_moving;    /* the proposal is under way */
     bool retention_due;       /* to be checked at the end of the turn */
     uint64_t unreadable;      /* index of the entry for which the disk last failed a client's read, ... */
@@ -220,5 +222,6 @@ void partition_retention_open(struct shard *shard);    /* start checking for old
 void partition_retention_due(struct partition *p);     /* check it at the end of the turn */
 void partition_retention_applied(struct partition *p); /* the partition may have grown */
 void partition_retention_wake(struct partition *p);
+struct delay_figures partition_delay_figures(struct partition *p); /* on the leader */
 
 #endif

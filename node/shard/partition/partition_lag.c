@@ -237,6 +237,17 @@ struct replica_size replica_size_of(struct shard *shard, uint64_t group)
     return size_of(p, &features);
 }
 
+static int64_t count_expired(const struct partition *p, const struct retention_preview *preview)
+{
+    struct retention_limits limits = p->settings.retention;
+
+    limits.ms = preview->limits.ms;
+    limits.bytes = preview->limits.bytes;
+    limits.by_timestamp |= preview->limits.by_timestamp;
+    limits.is_preview = true;
+    return MAX(retention_find_start(&p->index, p->fsm, &limits, preview->at_ms) - partition_fsm_log_start(p->fsm), 0);
+}
+
 void partition_lag_run(struct shard *shard, struct shard_op *op)
 {
     struct partition_lag *lag = container_of(op, struct partition_lag, op);
@@ -267,8 +278,7 @@ void partition_lag_run(struct shard *shard, struct shard_op *op)
     lag->n_keys = size.n_keys;
     lag->traffic = traffic_rates(&p->traffic, (int64_t)env_now_ms(shard->env));
     if (lag->preview.at_ms != 0) {
-        int64_t start = retention_find_start(&p->index, p->fsm, &lag->preview.limits, lag->preview.at_ms);
-        lag->expired_records = start > lag->log_start ? start - lag->log_start : 0;
+        lag->expired_records = count_expired(p, &lag->preview);
     }
     from = lag->offset < lag->log_start ? lag->log_start : lag->offset;
     if (from >= lag->high_watermark) {
@@ -364,6 +374,7 @@ struct partition_size *partition_sizes(struct shard *shard, uint32_t *n)
                 size->traffic = traffic_rates(&p->traffic, (int64_t)env_now_ms(shard->env));
             }
             size->oldest_ms = partition_oldest_ms(p);
+            size->delay = partition_delay_figures(p);
             size->blocked_ms = partition_unread_blocked_ms(p);
         }
     }

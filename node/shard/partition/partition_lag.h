@@ -17,7 +17,7 @@
 
 /* Asks what retention would delete with other limits than those in force. Zeroed: it is not asked. */
 struct retention_preview {
-    struct retention_limits limits;
+    struct retention_limits limits; /* only ms, bytes and by_timestamp, which the topic's own value can set too */
     int64_t at_ms; /* wall clock */
 };
 
@@ -63,6 +63,12 @@ struct hold_figures {
     int32_t place; /* in that list, of the group that is furthest behind; -1: their coordinators do not answer */
 };
 
+/* What a change of configs will delete when its delay ends. Zeroed: nothing. */
+struct delay_figures {
+    int64_t records; /* at most, by retention */
+    bool compacts;   /* compaction may remove more */
+};
+
 /* What a partition keeps that this shard leads, and how its replicas are doing. Coordinators have only @health. */
 struct partition_size {
     uint64_t group;
@@ -81,6 +87,7 @@ struct partition_size {
     uint32_t n_keys;
     float top_key_share;
     struct hold_figures hold;
+    struct delay_figures delay;
     struct follow_state follow;
     /* The source's transactions that the promotion has aborted, until retention deletes their markers. They are in the
      * memory of the array. */

@@ -1,6 +1,7 @@
 /* Deletes old records: the leader of a partition moves its log start, with the same command as DeleteRecords. Each
  * partition is checked once in retention.check.interval.ms, and at once when it has grown by an eighth or when its
- * settings change. If nothing is to be deleted, nothing is written.
+ * settings change. If nothing is to be deleted, nothing is written. While a change of configs is delayed
+ * (node/fsm/metadata/deletion_delay.h), only what the earlier configs allow too is deleted.
  *
  * In the same way the leader says how far a partition is compacted. Such partitions are checked 16 times as often.
  *
@@ -10,10 +11,12 @@
 #include <assert.h>
 #include <inttypes.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include "node/fsm/partition/partition_tier.h"
 #include "node/fsm/partition/producers.h"
 #include "node/shard/partition/partition_internal.h"
+#include "node/shard/partition/partition_lag.h"
 #include "proto/base/mutant.h"
 
 /* ---- the clock --------------------------------------------------------------------------------------------------- */
@@ -46,6 +49,62 @@ static int64_t now_by_clock(struct shard *shard)
                   shard->id, ahead_ms - guard->ahead_ms);
     }
     return guard->ahead_ms + (int64_t)now_ms;
+}
+
+/* ---- the delay of a change of configs ---------------------------------------------------------------------------- */
+
+static int64_t delay_age_ms(const struct partition *p)
+{
+    return (int64_t)(env_now_ms(p->replica.shard->env) - p->delay_known_ms);
+}
+
+/* The monotonic clock limits the delay too, in case the wall clock was wrong when it began. */
+static bool delay_lasts(struct partition *p)
+{
+    const struct delayed_rules *delay = &p->settings.delay;
+
+    return delay_age_ms(p) < delay->until_ms - delay->since_ms && now_by_clock(p->replica.shard) < delay->until_ms &&
+           !MUTANT(CONFIG_DELETES_AT_ONCE);
+}
+
+/* A nearly full log cannot wait (I8). What a sleeping leader knows of its followers may be old, so it asks them first. */
+static bool needs_space(struct partition *p)
+{
+    struct shard *shard = p->replica.shard;
+    uint32_t node;
+
+    if (group_space(p->replica.group, true, &node) != GROUP_SPACE_NEARLY_FULL) {
+        return false;
+    }
+    if (node == shard->set->node || delay_age_ms(p) >= RETENTION_HURRY_MS) {
+        return true;
+    }
+    group_ask_space(p->replica.group);
+    env_timer_start(shard->env, &shard_partitions(shard)->retention.timer, RETENTION_HURRY_MS);
+    return false;
+}
+
+/* The log start that the configs from before the change allow at the time @at_ms; 0: the time is not known. */
+static int64_t delayed_start(const struct partition *p, int64_t at_ms)
+{
+    struct retention_limits limits = p->settings.retention;
+
+    limits.ms = at_ms == 0 ? -1 : p->settings.delay.retention_ms;
+    limits.bytes = p->settings.delay.retention_bytes;
+    limits.by_timestamp = p->settings.delay.by_timestamp != 0;
+    return MAX(retention_find_start(&p->index, p->fsm, &limits, at_ms), partition_fsm_log_start(p->fsm));
+}
+
+struct delay_figures partition_delay_figures(struct partition *p)
+{
+    const struct delayed_rules *delay = &p->settings.delay;
+
+    if (!delay_lasts(p)) {
+        return (struct delay_figures){};
+    }
+    int64_t start = retention_find_start(&p->index, p->fsm, &p->settings.retention, delay->until_ms);
+    return (struct delay_figures){.records = MAX(start - delayed_start(p, delay->until_ms), 0),
+                                  .compacts = delay->pauses_compaction != 0 && batch_index_bytes(&p->index) > 0};
 }
 
 /* ---- one partition ----------------------------------------------------------------------------------------------- */
@@ -162,12 +221,17 @@ static void check(struct partition *p)
     limits.ms = now_ms == 0 ? -1 : limits.ms;
     start = retention_find_start(&p->index, p->fsm, &limits, now_ms);
     FEATURES_TELL(retain, p, &start);
+    bool is_delayed = delay_lasts(p) && !needs_space(p);
+    if (is_delayed) {
+        start = MIN(start, delayed_start(p, now_ms));
+    }
     if (start > partition_fsm_last_stable(p->fsm)) {
         start = partition_fsm_last_stable(p->fsm); /* what may still be committed stays */
     }
     /* If both are due, they take turns. */
     trims = start > partition_fsm_log_start(p->fsm);
-    entry = trims && p->compacted_last ? NULL : compaction_entry(p, now_ms);
+    bool is_paused = is_delayed && p->settings.delay.pauses_compaction != 0;
+    entry = is_paused || (trims && p->compacted_last) ? NULL : compaction_entry(p, now_ms);
     p->compacted_last = entry != NULL;
     if (entry == NULL && !trims && producer_age_is_due(p)) {
         entry = producers_age_entry(p->settings.producer_expiry_ms, quiet_age_ms(p), p->quiet.end);
@@ -222,6 +286,13 @@ static void check_replica(struct replica *r)
 static void check_often(struct partition *p)
 {
     p->compaction_pause -= p->compaction_pause > 0;
+    if (p->is_delayed) { /* the last of these checks comes after the end of the delay */
+        p->is_delayed = delay_lasts(p);
+        partition_retention_due(p);
+    }
+    if (p->is_delayed && !p->replica.leading && p->replica.group != NULL) {
+        group_tell_space(p->replica.group);
+    }
     if (p->settings.compaction.segment_bytes != 0 || partition_fsm_marks(p->fsm)->end > 0 ||
         p->index.extract.bytes > 0 || producer_age_is_due(p) || partition_has_erased_records(p, 0)) {
         partition_retention_due(p);

@@ -223,12 +223,16 @@ static struct unread_lost count_lost(const struct partition *p, int64_t begin, i
 
 /* ---- the forecast, by the rules of retention_find_start() -------------------------------------------------------- */
 
-static int64_t expires_by_age(const struct segment_summary *part, int64_t limit_ms, int64_t now_ms)
+static int64_t expires_by_age(const struct partition *p, const struct partition_span *span, int64_t now_ms)
 {
-    if (limit_ms < 0 || limit_ms > FORECAST_MAX_MS) {
+    const struct retention_limits *limits = &p->settings.retention;
+    const struct batch_part part = {
+        .last_ms = span->summary.last_ms, .newest_ms = span->summary.newest_ms, .time_max = span->summary.time_max};
+
+    if (limits->ms < 0 || limits->ms > FORECAST_MAX_MS) {
         return INT64_MAX;
     }
-    return MAX(part->newest_ms + limit_ms, part->last_ms + MIN(limit_ms, RETENTION_STAY_MS)) - now_ms;
+    return retention_expiry_ms(&part, span->end, p->fsm, limits, now_ms) - now_ms;
 }
 
 /* Assumes that the partition keeps growing as it has since the newest quarter of its index began. */
@@ -272,7 +276,7 @@ static int64_t expires_in_ms(const struct partition *p, int64_t offset, bool hel
         p->settings.message_max_bytes == 0) { /* or the settings are not known yet */
         return -1;
     }
-    by_age_ms = expires_by_age(&span.summary, limits->ms, now_ms);
+    by_age_ms = expires_by_age(p, &span, now_ms);
     by_size_ms = expires_by_size(&p->index, &span, limits->bytes, now_ms);
     ms = MIN(by_age_ms, by_size_ms);
     if (held && ms < INT64_MAX) {

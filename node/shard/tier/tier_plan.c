@@ -39,8 +39,11 @@ int64_t tier_stable_bytes(const struct partition *p, struct tier_cursor from)
 /* The end of what is beyond either limit. */
 static int64_t beyond(const struct partition *p, int64_t ms, int64_t bytes)
 {
-    struct retention_limits limits = {ms, bytes};
+    struct retention_limits limits = p->settings.retention;
 
+    limits.ms = ms;
+    limits.bytes = bytes;
+    limits.ahead_ms = 0; /* the records stay in the bucket */
     return retention_find_local_start(&p->index, p->fsm, &limits, group_entry_time(p->replica.group));
 }
 

@@ -122,7 +122,7 @@ struct seen_group *oracle_group(struct oracle *o, uint64_t id)
         assert(g != NULL);
         g->id = id;
         g->high_watermark = o->first_offset;
-        g->shortest_retention = (struct retention_limits){-1, -1};
+        g->shortest_retention = (struct retention_limits){.ms = -1, .bytes = -1};
         HASH_ADD(hh, o->groups, id, sizeof g->id, g);
     }
     return g;

@@ -7,6 +7,7 @@
 
 #include <cmocka.h>
 
+#include "node/fsm/partition/follow.h"
 #include "node/fsm/partition/retention.h"
 #include "proto/record/record_builder.h"
 
@@ -16,6 +17,7 @@
 struct log {
     struct partition_fsm *fsm;
     struct batch_index index;
+    struct retention_limits rules; /* without the limits themselves */
     int64_t time_ms; /* of the next entry */
 };
 
@@ -70,7 +72,10 @@ static int64_t append(struct log *log, int64_t timestamp)
 
 static int64_t start_at(const struct log *log, int64_t ms, int64_t bytes, int64_t now_ms)
 {
-    struct retention_limits limits = {.ms = ms, .bytes = bytes};
+    struct retention_limits limits = log->rules;
+
+    limits.ms = ms;
+    limits.bytes = bytes;
     return retention_find_start(&log->index, log->fsm, &limits, now_ms);
 }
 
@@ -92,16 +97,48 @@ static void records_go_when_they_are_older_than_the_limit(void **state)
 static void the_first_record_that_stays_keeps_all_behind_it(void **state)
 {
     struct log *log = *state;
+    log->rules.by_timestamp = true;
     append(log, TIME_0 - 9 * HOUR_MS);
     append(log, TIME_0);
     append(log, TIME_0 - 9 * HOUR_MS);
     assert_int_equal(start_at(log, 5 * HOUR_MS, -1, TIME_0 + HOUR_MS), 1);
 }
 
+static void age_counts_from_the_later_of_timestamp_and_arrival(void **state)
+{
+    struct log *log = *state;
+    log->rules.ahead_ms = HOUR_MS;
+    append(log, TIME_0 - 9 * HOUR_MS);
+    append(log, TIME_0 + HOUR_MS);
+    assert_int_equal(start_at(log, HOUR_MS / 2, -1, TIME_0 + HOUR_MS / 2), 0);
+    assert_int_equal(start_at(log, HOUR_MS / 2, -1, TIME_0 + HOUR_MS / 2 + 1), 1);
+    assert_int_equal(start_at(log, HOUR_MS / 2, -1, TIME_0 + 3 * HOUR_MS / 2), 1);
+    assert_int_equal(start_at(log, HOUR_MS / 2, -1, TIME_0 + 3 * HOUR_MS / 2 + 1), 2);
+    assert_int_equal(start_at(log, INT64_MAX, -1, TIME_0 + HOUR_MS), 0);
+}
+
+static void copies_keep_the_age_that_they_have_at_the_source(void **state)
+{
+    struct log *log = *state;
+    apply(log, follow_entry(&(struct follow_command){.source_epoch = -1}));
+    append(log, TIME_0 - 4 * HOUR_MS);
+    append(log, TIME_0 - 9 * HOUR_MS); /* a backfill, if the source is a Cairn cluster */
+    apply(log, follow_last_entry());
+    apply(log, follow_open_entry(&(struct producer_id_ranges){}, true));
+    append(log, TIME_0 - 4 * HOUR_MS);
+    log->rules.source = RETENTION_SOURCE_KAFKA;
+    assert_int_equal(start_at(log, 5 * HOUR_MS, -1, TIME_0 + HOUR_MS), 0);
+    assert_int_equal(start_at(log, 5 * HOUR_MS, -1, TIME_0 + HOUR_MS + 1), 2);
+    log->rules.source = RETENTION_SOURCE_CAIRN;
+    assert_int_equal(start_at(log, 5 * HOUR_MS, -1, TIME_0 + HOUR_MS + 1), 1);
+    assert_int_equal(start_at(log, 5 * HOUR_MS, -1, TIME_0 + 5 * HOUR_MS + 1), 3);
+}
+
 /* Somebody copies a topic, and others follow the copy. */
 static void records_that_are_old_when_they_are_appended_can_be_read_first(void **state)
 {
     struct log *log = *state;
+    log->rules.by_timestamp = true;
     append(log, TIME_0 - 9 * HOUR_MS);
     log->time_ms += 1000;
     append(log, TIME_0 - 9 * HOUR_MS);
@@ -200,6 +237,8 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(records_go_when_they_are_older_than_the_limit, setup, teardown),
+        cmocka_unit_test_setup_teardown(age_counts_from_the_later_of_timestamp_and_arrival, setup, teardown),
+        cmocka_unit_test_setup_teardown(copies_keep_the_age_that_they_have_at_the_source, setup, teardown),
         cmocka_unit_test_setup_teardown(the_first_record_that_stays_keeps_all_behind_it, setup, teardown),
         cmocka_unit_test_setup_teardown(records_that_are_old_when_they_are_appended_can_be_read_first, setup, teardown),
         cmocka_unit_test_setup_teardown(a_timestamp_that_is_missing_or_in_the_future_counts_as_the_time_of_the_append,

@@ -84,7 +84,9 @@ static void default_retention_deletes_records(void **state)
     assert_int_equal(write_bytes("t", 100), 0);
     door_run(&d, 5000);
     assert_int_equal(set_default("log.retention.ms", "1000"), 0);
-    door_run(&d, 1000);
+    door_run(&d, SHARD_RETENTION_CHECK_MS - 1000);
+    assert_int_equal(list_offset(NEWEST, 0, -2).offset, 0);
+    door_run(&d, SHARD_RETENTION_CHECK_MS / 8);
     assert_int_equal(list_offset(NEWEST, 0, -2).offset, 1);
 }
 

@@ -12,6 +12,7 @@
 
 #define HOUR_MS 3600000
 #define CHECKED_MS (2 * SHARD_RETENTION_CHECK_MS) /* by then each partition was checked */
+#define DELAYED_MS (SHARD_RETENTION_CHECK_MS + SHARD_RETENTION_CHECK_MS / 8) /* by then a lower limit applies */
 
 static int64_t now_ms(void)
 {
@@ -50,7 +51,7 @@ static void records_go_by_age_and_the_limit_can_change(void **state)
     door_run(&d, 3 * HOUR_MS);
     assert_int_equal(log_start(), 2);
     assert_int_equal(set_config("retention.ms", "7200000", SET), 0);
-    door_run(&d, 1000);
+    door_run(&d, DELAYED_MS);
     assert_int_equal(log_start(), 4);
     assert_int_equal(produce_one(0, 100, now_ms()), 4);
 }
@@ -64,7 +65,7 @@ static void the_oldest_records_go_by_size(void **state)
     door_run(&d, CHECKED_MS);
     assert_int_equal(log_start(), 0);
     assert_int_equal(set_config("retention.bytes", "5000", SET), 0);
-    door_run(&d, 1000);
+    door_run(&d, DELAYED_MS);
     assert_int_equal(log_start(), 15); /* five have 5,000 bytes and their headers */
     assert_int_equal(set_config("cleanup.policy", "compact", SET), 0);
     assert_int_equal(set_config("retention.bytes", "0", SET), 0);
@@ -79,6 +80,7 @@ static void the_oldest_records_go_by_size(void **state)
 static void a_partition_that_outgrows_its_size_is_cut_at_once(void **state)
 {
     assert_int_equal(set_config("retention.bytes", "100000", SET), 0);
+    door_run(&d, DELAYED_MS);
     for (int i = 0; i < 1500; i++) {
         produce_one(0, 3000, now_ms());
     }
@@ -88,6 +90,7 @@ static void a_partition_that_outgrows_its_size_is_cut_at_once(void **state)
 static void a_partition_that_grows_quickly_loses_its_old_records_at_once(void **state)
 {
     assert_int_equal(set_config("retention.ms", "1", SET), 0);
+    door_run(&d, DELAYED_MS);
     for (int i = 0; i < 1500; i++) {
         produce_one(0, 3000, now_ms());
     }
@@ -156,6 +159,7 @@ static void a_log_that_retention_keeps_level_is_never_full(void **state)
     struct wal_space space;
 
     assert_int_equal(set_config("retention.bytes", "20000000", SET), 0);
+    door_run(&d, DELAYED_MS);
     for (int minute = 0; minute < 20; minute++) {
         for (int i = 0; i < 2500; i++) {
             produce_one(0, 3000, now_ms());

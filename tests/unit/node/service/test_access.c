@@ -150,7 +150,7 @@ static void a_flood_of_refusals_makes_few_records(void **state)
     assert_int_equal(door_list_offset(admin, &topic->id, 1, -1, &end), 0);
     assert_int_equal(end, 2 * SERVICE_AUDIT_DIFFERENT_MAX + 1);
     assert_int_equal(door_list_offset(admin, &topic->id, 0, -1, &end), 0);
-    assert_int_equal(end, 4); /* two users and two settings */
+    assert_int_equal(end, 6); /* two users, two settings, and their old values */
 }
 
 static void unknown_fields_are_not_replicated(void **state)

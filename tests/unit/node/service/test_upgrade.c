@@ -79,6 +79,7 @@ static void set_config(const char *topic, const char *key, const char *value)
     m.name = (char *)(uintptr_t)topic;
     m.configs = configs;
     m.n_configs = 1;
+    m.confirmed = true;
     assert_int_equal(access_call(door_connect(&d, 1), CALL_ALTER_TOPIC, &m.base), 0);
 }
 
@@ -167,7 +168,7 @@ static void topics_that_kept_all_records_go_on_keeping_them(void **state)
     assert_string_equal(config(&table, "cleanup.policy"), "delete");
     assert_string_equal(config(&table, "retention.ms"), "-1");
 
-    set_config("old", "retention.ms", "604800000");
+    set_config("old", "retention.ms", "60000");
     upgrade(NODES);
     door_run(&d, 2 * RETENTION_STAY_MS);
     assert_int_equal(log_start(&old), 4);

@@ -60,6 +60,7 @@ static int alter(const char *name, const char *const *words)
         pointers[m.n_configs++] = &configs[i];
     }
     m.name = TEXT(name);
+    m.confirmed = true;
     m.configs = pointers;
     int error = access_call(admin, CALL_ALTER_TOPIC, &m.base);
     door_run(&d, 500);

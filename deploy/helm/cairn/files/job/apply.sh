@@ -60,7 +60,7 @@ await_login || fail "cannot log in: check that admin.secret has the user's curre
 cd /etc/cairn/apply || exit
 if [ -e bucket ]; then # in one change, so that no object is written without its encryption
     mapfile -t configs <bucket
-    cairn config alter --timeout 2m "${configs[@]}" || exit
+    cairn config alter --yes --timeout 2m "${configs[@]}" || exit
 fi
 if [ $# -gt 0 ]; then
     exec cairn apply --timeout 2m "$@" ./*.yaml
