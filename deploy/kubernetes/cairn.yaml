@@ -449,7 +449,7 @@ spec:
       labels:
         app: "cairn"
       annotations:
-        checksum/scripts: "1efccf768c7bdc2d"
+        checksum/scripts: "e1a55f519af222b9"
     spec:
       terminationGracePeriodSeconds: 2592000
       serviceAccountName: cairn
