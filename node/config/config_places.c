@@ -10,6 +10,7 @@
 #include <unistd.h>
 
 #include "node/config/config_internal.h"
+#include "node/config/mounts.h"
 
 #define MSG(...) snprintf(errmsg, CONFIG_ERRMSG_SIZE, __VA_ARGS__)
 #define DEPTH_MAX 3 /* data.dir/shard-0/file */
@@ -239,9 +240,35 @@ static int check_log_file(const struct config *c, char *errmsg)
     return 0;
 }
 
+/* Without its disk, a node would look new. A single one would then found an empty, open cluster under the mount point.
+ * A node that has its identity needs no such check, because the identity names its logs. */
+static int check_mounts(const struct config *c, char *errmsg)
+{
+    char path[PATH_MAX];
+
+    snprintf(path, sizeof path, "%s/identity", c->data_dir);
+    if (access(path, F_OK) == 0 || errno == EACCES) {
+        return 0;
+    }
+    for (uint32_t i = 0; i <= c->n_log_dirs; i++) {
+        const char *dir = i == 0 ? c->data_dir : c->log_dirs.items[i - 1].path;
+
+        if (mounts_find_missing("/etc", dir, path)) {
+            MSG("%s %s: nothing is mounted at %.400s, although /etc/fstab or a mount unit says so; mount the disk. If "
+                "it is gone for good, remove that entry",
+                i == 0 ? "data.dir =" : "log.dirs:", dir, path);
+            return ERR_CONFIG;
+        }
+    }
+    return 0;
+}
+
 int config_check_places(const struct config *c, char *errmsg)
 {
-    int rv = config_check_dirs_mounted(c, errmsg);
+    int rv = check_mounts(c, errmsg);
+    if (rv == 0) {
+        rv = config_check_dirs_mounted(c, errmsg);
+    }
     if (rv == 0) {
         rv = check_data_dir(c, errmsg);
     }

@@ -9,6 +9,7 @@ foreach(function transport_peer_quality transport_peer_report transport_probe tr
     target_link_options(test_fault_detectors PRIVATE -Wl,--wrap=${function})
 endforeach()
 cairn_test(test_node_machine SOURCES config/test_machine.c LIBS cairn_config)
+cairn_test(test_node_mounts SOURCES config/test_mounts.c LIBS cairn_config)
 cairn_test(test_node_main SOURCES test_main.c)
 target_compile_definitions(test_node_main PRIVATE CAIRND="$<TARGET_FILE:cairnd>")
 add_dependencies(test_node_main cairnd)
