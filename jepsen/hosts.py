@@ -74,6 +74,9 @@ sync
 RUN = """systemctl start cairnd; echo started
 pid=$(systemctl show --value -p MainPID cairnd); [ $pid = 0 ] || tail --pid=$pid -f /dev/null
 exit $(systemctl show --value -p ExecMainStatus cairnd)"""
+ALLOW_ALL = f"""for attempt in $(seq 60); do
+cairn config alter authorization=off --timeout 1s --bootstrap unix:{HOME}/data/admin.sock && exit; sleep 1
+done; exit 1"""
 
 
 class HostError(Exception):
@@ -332,7 +335,10 @@ class Hosts(Cluster):
         os.environ.update({f"CAIRN_JEPSEN_{key.upper()}": str(own / name) for key, name in files.items()})
         os.environ["CAIRN_PROFILE"] = str(profile)
         each(Host.install, self.nodes)
-        super().start(limit_s=120)
+        with ThreadPoolExecutor(1) as pool:  # No node counts as started before the client may ask for its status.
+            allowed = pool.submit(self.nodes[0].sh, ALLOW_ALL)
+            super().start(limit_s=120)
+        allowed.result()
 
     def close(self):
         handle_signals(lambda *_: None)

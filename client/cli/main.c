@@ -4,6 +4,7 @@
 #include <unistd.h>
 
 #include "client/cli/cli.h"
+#include "client/cli/cluster/missing_acls.h"
 #include "client/cli/commands/commands.h"
 #include "client/cli/commands/complete.h"
 #include "client/cli/login/refresher.h"
@@ -233,6 +234,9 @@ static int command_run(struct cli *cli, int argc, char **argv)
         return run_unknown(cli, argc, argv);
     }
     rv = cli->command->run(cli, cli->command, argc - words + 1, argv + words - 1);
+    if (rv == EXIT_FAILED && cli->client != NULL && !cli->json && errors_show_denial()) {
+        missing_acls_explain(cli, argc - words, argv + words);
+    }
     return stop_end(cli, rv);
 }
 

@@ -1,10 +1,12 @@
 /* Joining an existing cluster. The node asks any member, which has the metadata group register the node and issue its
  * metadata replica id. Both commands may be repeated for the same disk, so after a crash the node simply asks again. It
  * does not use the replica id before the id is in the identity file. */
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "node/cluster/cluster_internal.h"
+#include "node/cluster/listener_policy.h"
 #include "raft/env/env_write_failed.h"
 
 void join_registration(struct cluster *c, struct registration *r)
@@ -151,6 +153,10 @@ void join_response(struct cluster *c, uint32_t node, const Cairn__Cluster__Contr
     }
     if (response->error == ERR_DISK_WIPED || response->error == ERR_REFUSED || response->error == ERR_NODE_REMOVED) {
         cluster_refuse(c, (int)response->error, response->error == ERR_DISK_WIPED && c->new_logs != 0 ? c->new_logs_text : response->text);
+    } else if (response->error == ERR_FORBIDDEN) {
+        c->join.deadline_ms = env_now_ms(c->env) + CLUSTER_JOIN_TIMEOUT_MS; /* it waits for a person */
+        log_event(c->env->logger, LOG_WARN, "join_not_allowed", "via=%u text=%s", node,
+                  log_quote(quoted, sizeof quoted, response->text));
     } else if (response->error != 0) {
         log_event(c->env->logger, LOG_INFO, "join_delayed", "via=%u err=%s text=%s", node,
                   err_name((int)response->error), log_quote(quoted, sizeof quoted, response->text));
@@ -226,11 +232,51 @@ static bool registration_of(const struct cluster *c, uint32_t node, const Cairn_
            memcmp(r->disk_id.data, p->disk_id.bytes, sizeof p->disk_id.bytes) == 0;
 }
 
+static bool requires_logins(const struct cluster *c)
+{
+    for (unsigned i = 0; i < PORT_PEERS; i++) {
+        const char *name = cluster_port(c, i)->name;
+
+        if (name != NULL &&
+            strcmp(listener_policy(c, name, (struct config_changes){}).authentication, "required") == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Whoever runs a member is an administrator, through its admin.sock. So where clients must log in, a new node needs a
+ * certificate or an administrator's consent. Errors, with @text: ERR_FORBIDDEN; ERR_NOT_FORMED it is not known yet. */
+static int check_consent(const struct cluster *c, uint32_t node, char *text)
+{
+    const char *allowed = cluster_config_text(c->metadata.fsm, CLUSTER_CONFIG_JOIN_ALLOWED_NODES);
+    char id[sizeof "4294967295"];
+    struct uuid disk_id;
+
+    if (cluster_peers_known_disk(c, node, &disk_id) || cluster_port(c, PORT_PEERS)->mode == TLS_REQUIRED) {
+        return 0;
+    }
+    if (!c->metadata.confirmed) {
+        snprintf(text, ERRMSG_SIZE, "that node has just started, and does not know the cluster's configs yet");
+        return ERR_NOT_FORMED;
+    }
+    snprintf(id, sizeof id, "%u", node);
+    if (!requires_logins(c) || topic_config_list_has(allowed, id)) {
+        return 0;
+    }
+    snprintf(text, ERRMSG_SIZE,
+             "the cluster requires logins, so an administrator must allow this node to join: cairn config alter "
+             "join.allowed.nodes=%.100s%s%s",
+             allowed, allowed[0] != '\0' ? "," : "", id);
+    return ERR_FORBIDDEN;
+}
+
 void join_request(struct cluster *c, uint32_t node, uint64_t id, const Cairn__Cluster__JoinRequest *request)
 {
     Cairn__Command__MetadataCommand command = CAIRN__COMMAND__METADATA_COMMAND__INIT;
     Cairn__Command__RegisterNode *registration;
     struct join_service *s;
+    char text[ERRMSG_SIZE];
 
     if (!cluster_is_formed(c) || uuid_is_nil(metadata_fsm_cluster_id(c->metadata.fsm)) || mismatch_listens(c)) {
         answer(c, node, id, ERR_NOT_FORMED,
@@ -242,6 +288,11 @@ void join_request(struct cluster *c, uint32_t node, uint64_t id, const Cairn__Cl
     registration = cairn__command__register_node__unpack(NULL, request->registration.len, request->registration.data);
     if (registration == NULL || !registration_of(c, node, registration)) {
         answer(c, node, id, ERR_MALFORMED, "a registration that is not the sender's own", 0);
+        goto out;
+    }
+    int rv = check_consent(c, node, text);
+    if (rv != 0) {
+        answer(c, node, id, rv, text, 0);
         goto out;
     }
     s = free_service(c);

@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include "node/cluster/cluster_internal.h"
+#include "node/cluster/listener_policy.h"
 #include "node/cluster/small_file.h"
 #include "node/fsm/metadata/cluster_config.h"
 #include "proto/base/address.h"
@@ -157,13 +158,9 @@ static enum tls_mode configured(const struct cluster *c, unsigned port)
 
 static bool is_unlocked(const struct cluster *c, const char *listener)
 {
-    const struct metadata_fsm *m = c->metadata.fsm;
-    const char *authentication =
-        cluster_config_of(m, CLUSTER_CONFIG_LISTENER_AUTHENTICATION, listener, CLUSTER_CONFIG_AUTHENTICATION);
-    const char *authorization =
-        cluster_config_of(m, CLUSTER_CONFIG_LISTENER_AUTHORIZATION, listener, CLUSTER_CONFIG_AUTHORIZATION);
+    struct listener_policy policy = listener_policy(c, listener, (struct config_changes){});
 
-    return strcmp(authentication, "required") != 0 && strcmp(authorization, "enforce") != 0;
+    return strcmp(policy.authentication, "required") != 0 && strcmp(policy.authorization, "enforce") != 0;
 }
 
 void ports_follow(struct cluster *c)

@@ -1,10 +1,12 @@
 #include "node/http/gate.h"
 
+#include <stdio.h>
 #include <string.h>
 
 #include <microhttpd.h>
 
 #include "node/service/console/service_console.h"
+#include "node/service/service_http_clients.h"
 #include "node/service/service_joined.h"
 #include "node/service/service_view.h"
 #include "proto/auth/host.h"
@@ -29,6 +31,13 @@ static void admit(struct http_gate *gate)
     int rv = service_admit(gate->service, gate->ctx, gate->who, text);
     if (rv == 0) {
         gate->over_quota = !relay_note_user(gate->relays, gate->relay, gate->ctx, gate->connection_quotas);
+    }
+    if (rv == ERR_FORBIDDEN) {
+        size_t length = strlen(text);
+        snprintf(text + length, sizeof text - length, ": see \"cairn acl missing\"");
+    }
+    if (rv == 0 && (gate->ctx->call == &service_call_metrics || gate->ctx->call == &service_call_registry)) {
+        http_clients_note(gate->service, gate->ctx);
     }
     if (gate->over_quota) {
         gate->done(gate, MHD_HTTP_TOO_MANY_REQUESTS,

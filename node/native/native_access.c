@@ -3,10 +3,10 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "node/fsm/metadata/cluster_config.h"
 #include "node/native/native_group.h"
 #include "node/service/access/rule_warnings.h"
 #include "node/service/access/service_access.h"
+#include "node/service/service_guard.h"
 
 /* ---- authenticate ------------------------------------------------------------------------------------------------ */
 
@@ -239,8 +239,7 @@ static Cairn__Native__Caller caller_of(const struct service *s, const struct ser
     if (!caller.exempt) {
         caller.address = (char *)(uintptr_t)ctx->address;
         caller.listener = (char *)(uintptr_t)ctx->listener;
-        caller.authorization = (char *)(uintptr_t)cluster_config_of(
-            service_metadata(s), CLUSTER_CONFIG_LISTENER_AUTHORIZATION, ctx->listener, CLUSTER_CONFIG_AUTHORIZATION);
+        caller.authorization = (char *)(uintptr_t)guard_policy(s, ctx->listener).authorization;
     }
     return caller;
 }
@@ -404,13 +403,36 @@ static int check_own_right(struct native_session *session, struct native_call *c
     return 0;
 }
 
+/* The rights on @name that the caller has lacked. It needs no right for this. It must give the name, because a request
+ * can lack rights on resources whose names its user may not learn. */
+static int list_own_missing(struct native_session *session, struct native_call *call, const char *name)
+{
+    Cairn__Native__DescribeAccessResponse response = CAIRN__NATIVE__DESCRIBE_ACCESS_RESPONSE__INIT;
+    struct native_request *r = native_request_new(session, call, sizeof *r);
+    void *block = NULL;
+
+    if (r == NULL) {
+        return ERR_NOMEM;
+    }
+    response.missing =
+        (Cairn__Native__MissingAcl **)group_messages_new(SERVICE_MISSING_MAX, sizeof **response.missing, &block);
+    if (response.missing == NULL) {
+        native_fail(r, ERR_NOMEM, NULL);
+        return 0;
+    }
+    missing_tell_user(session->service, r->ctx.who->principal, name, add_missing, &response);
+    native_answer(r, 0, &response.base, NULL);
+    free(block);
+    return 0;
+}
+
 int native_describe_access(struct native_session *session, struct native_call *call)
 {
     const Cairn__Native__DescribeAccessRequest *m = native_message(call);
     uint32_t rules = m->missing || m->check != NULL ? 1u << ACCESS_ACLS : 0;
 
-    if (m->tables == 0 && !m->missing && m->check != NULL && m->check->user[0] == '\0' && m->check->host[0] == '\0') {
-        return check_own_right(session, call, m->check);
+    if (m->tables == 0 && m->check != NULL && m->check->user[0] == '\0' && m->check->host[0] == '\0') {
+        return m->missing ? list_own_missing(session, call, m->check->name) : check_own_right(session, call, m->check);
     }
     return begin(session, call, m->timeout_ms,
                  &(struct service_access){.tables = m->tables | rules, .done = described});

@@ -8,12 +8,14 @@
 #include "node/native/native_internal.h"
 #include "node/service/access/rule_warnings.h"
 #include "node/service/admin/service_review.h"
+#include "node/service/service_guard.h"
 #include "proto/base/units.h"
 #include "proto/native/merge.h"
 
 #define TIMEOUT_MS 10000u /* if the client names none */
 #define GROUP_PREFIX "group."
 #define OWNER_PREFIX "managed.by."
+#define SAVED_SUFFIX ":saved"
 
 struct config_request {
     struct native_request request;
@@ -34,11 +36,26 @@ static bool begins(const char *text, const char *prefix)
     return strncmp(text, prefix, strlen(prefix)) == 0;
 }
 
+/* "cairn group retries GROUP off" saves three configs of GROUP as those of GROUP:saved. They still belong to GROUP. */
+static void remove_saved_suffix(enum cluster_config id, char *group)
+{
+    char *suffix = strrchr(group, ':');
+
+    if (suffix != NULL && strcmp(suffix, SAVED_SUFFIX) == 0 &&
+        (id == CLUSTER_CONFIG_QUEUE_ATTEMPTS || id == CLUSTER_CONFIG_QUEUE_BACKOFF_MS ||
+         id == CLUSTER_CONFIG_QUEUE_BACKOFF_MAX_MS)) {
+        *suffix = '\0';
+    }
+}
+
 /* Whether @key is a config of a group, or the record of the "cairn apply" that owns one. @group may be NULL. */
 static bool is_of_group(const char *key, char group[CLUSTER_CONFIG_KEY_SIZE])
 {
     enum cluster_config id = cluster_config_find(begins(key, OWNER_PREFIX) ? key + strlen(OWNER_PREFIX) : key, group);
 
+    if (group != NULL) {
+        remove_saved_suffix(id, group);
+    }
     return id < CLUSTER_CONFIGS && begins(cluster_config_rows[id].rule.key, GROUP_PREFIX "*.");
 }
 
@@ -129,6 +146,11 @@ static size_t list_configs(const struct config_request *r, struct listed *listed
         if (id < CLUSTER_CONFIGS) {
             describe(m, &listed[name[0] == '\0' ? id : n++], id, set);
         }
+    }
+    Cairn__Native__ClusterConfig *authorization = &listed[CLUSTER_CONFIG_AUTHORIZATION].config;
+    if (!authorization->is_set) { /* its default depends on the logins */
+        authorization->value = (char *)(uintptr_t)guard_policy(r->config.service, "").authorization;
+        authorization->value_default = authorization->value;
     }
     size_t n_visible = 0;
     for (size_t i = 0; i < n; i++) {

@@ -113,6 +113,7 @@ int native_upgrade_cluster(struct native_session *session, struct native_call *c
         return ERR_NOMEM;
     }
     r->upgrade.finalize = m->finalize;
+    r->upgrade.preview = m->preview;
     r->upgrade.timeout_ms = m->timeout_ms;
     r->upgrade.done = upgraded;
     service_upgrade(session->service, &r->request.ctx, &r->upgrade);

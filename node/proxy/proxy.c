@@ -111,7 +111,8 @@ static void authorize(struct proxy *p)
     int rv = service_authorize_as(p->task->service, &p->ctx, operation, ACL_TOPIC, p->topic);
 
     if (service_is_refusal(rv)) {
-        proxy_fail(p, PROXY_FORBIDDEN, "user %s is not authorized for \"%s\" on topic \"%s\"", p->who.principal,
+        proxy_fail(p, PROXY_FORBIDDEN,
+                   "user %s is not authorized for \"%s\" on topic \"%s\": see \"cairn acl missing\"", p->who.principal,
                    acl_operation_name(operation), p->topic);
     } else if (rv != 0) {
         proxy_fail(p, PROXY_RETRIABLE, "%s", err_text(rv));

@@ -13,8 +13,8 @@ bool rest_authorize(struct rest *r, enum acl_operation operation, const char *su
     int rv = service_authorize_as(r->service, &r->ctx, operation, subject != NULL ? ACL_SUBJECT : ACL_CLUSTER,
                                   subject != NULL ? subject : ACL_CLUSTER_NAME);
     if (rv != 0) {
-        rest_fail(r, REST_FORBIDDEN, "user %s is not authorized for \"%s\" on %s", r->ctx.who->principal,
-                  acl_operation_name(operation), subject != NULL ? "the subject" : "the cluster");
+        rest_fail(r, REST_FORBIDDEN, "user %s is not authorized for \"%s\" on %s: see \"cairn acl missing\"",
+                  r->ctx.who->principal, acl_operation_name(operation), subject != NULL ? "the subject" : "the cluster");
     }
     return rv == 0;
 }

@@ -5,7 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "node/fsm/metadata/cluster_config.h"
+#include "node/service/service_http_clients.h"
 
 struct service_guard *service_guard_new(struct service *s)
 {
@@ -15,6 +15,7 @@ struct service_guard *service_guard_new(struct service *s)
         return NULL;
     }
     g->service = s;
+    list_init(&g->http_clients);
     timer_init(&g->audit_timer, audit_flush);
     return g;
 }
@@ -28,6 +29,7 @@ void service_guard_free(struct service_guard *g)
 {
     audit_free(g);
     missing_free(g);
+    http_clients_free(g);
     quota_free(g);
     explicit_bzero(g, sizeof *g);
     free(g);
@@ -40,10 +42,7 @@ const struct access *service_access_state(const struct service *s)
 
 enum guard_authentication guard_authentication(const struct service *s, const char *listener)
 {
-    const char *value = cluster_config_of(service_metadata(s), CLUSTER_CONFIG_LISTENER_AUTHENTICATION, listener,
-                                          CLUSTER_CONFIG_AUTHENTICATION);
-    value = service_listener_guarded(s, listener) ? "required" : value;
-    value = strcmp(listener, SERVICE_CONSOLE_LISTENER) == 0 ? "required" : value;
+    const char *value = guard_policy(s, listener).authentication;
     return strcmp(value, "off") == 0        ? AUTHENTICATION_OFF
            : strcmp(value, "optional") == 0 ? AUTHENTICATION_OPTIONAL
                                             : AUTHENTICATION_REQUIRED;
@@ -51,9 +50,7 @@ enum guard_authentication guard_authentication(const struct service *s, const ch
 
 enum guard_authorization guard_authorization(const struct service *s, const char *listener)
 {
-    const char *value = cluster_config_of(service_metadata(s), CLUSTER_CONFIG_LISTENER_AUTHORIZATION, listener,
-                                          CLUSTER_CONFIG_AUTHORIZATION);
-    value = strcmp(listener, SERVICE_CONSOLE_LISTENER) == 0 ? "enforce" : value;
+    const char *value = guard_policy(s, listener).authorization;
     return strcmp(value, "off") == 0      ? AUTHORIZATION_OFF
            : strcmp(value, "report") == 0 ? AUTHORIZATION_REPORT
                                           : AUTHORIZATION_ENFORCE;
@@ -68,6 +65,13 @@ bool guard_is_first_admin(const struct service *s, const char *user)
 
     return user[0] != '\0' && strcmp(user, s->guard->params.admin) == 0 && !is_replaced &&
            access_credential(a, user, SCRAM_SHA_256) == NULL && access_credential(a, user, SCRAM_SHA_512) == NULL;
+}
+
+bool guard_has_password(const struct service *s, const char *user)
+{
+    struct scram_verifier v;
+
+    return guard_verifier(s, user, SCRAM_SHA_256, &v) || guard_verifier(s, user, SCRAM_SHA_512, &v);
 }
 
 bool service_has_users(const struct service *s)

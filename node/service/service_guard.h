@@ -2,6 +2,7 @@
 #ifndef CAIRN_SERVICE_GUARD_H
 #define CAIRN_SERVICE_GUARD_H
 
+#include "node/cluster/listener_policy.h"
 #include "node/fsm/access/access_state.h"
 #include "node/service/service_audit.h"
 #include "node/service/service_internal.h"
@@ -17,6 +18,8 @@ struct service_guard {
     /* rights */
     struct missing *missing;
     bool missing_incomplete;
+    bool has_logged_denial;
+    struct list http_clients; /* service_http_clients.h, oldest first */
     /* quotas; under service_lock_shared(), because I/O threads use them too */
     struct quota_bucket *buckets;
     uint64_t buckets_swept_ms;
@@ -28,11 +31,15 @@ struct service_guard {
 
 enum guard_authentication { AUTHENTICATION_OFF, AUTHENTICATION_OPTIONAL, AUTHENTICATION_REQUIRED };
 enum guard_authorization { AUTHORIZATION_OFF, AUTHORIZATION_REPORT, AUTHORIZATION_ENFORCE };
+struct listener_policy guard_policy(const struct service *s, const char *listener);
 enum guard_authentication guard_authentication(const struct service *s, const char *listener);
 enum guard_authorization guard_authorization(const struct service *s, const char *listener);
 
 /* Whether the administrator of the configuration counts, and has this name. */
 bool guard_is_first_admin(const struct service *s, const char *user);
+/* A token never takes the name of such a user: the issuer may have given that name to somebody else. */
+bool guard_has_password(const struct service *s, const char *user);
+#define GUARD_NAME_TAKEN "the token has the name of a user who has a password: use the password, or rename one of them"
 /* False: the user has none for @hash. */
 bool guard_verifier(const struct service *s, const char *user, enum scram_hash hash, struct scram_verifier *v);
 
@@ -40,6 +47,10 @@ bool guard_verifier(const struct service *s, const char *user, enum scram_hash h
 bool guard_allows(const struct service *s, const Acl *asked, struct access_names names);
 void missing_note(struct service *s, const Acl *asked, struct access_names names);
 bool missing_for(const struct service *s, const char *user);
+/* Like service_missing(), for one user and name. Each denial is told only once, so that the user is not advised to ask
+ * for the rights of an earlier command. */
+void missing_tell_user(struct service *s, const char *user, const char *name,
+                       void (*each)(void *data, Acl *asked, uint64_t count), void *data);
 void missing_free(struct service_guard *g);
 
 /* Count a connection for its quotas. False: it is one too many. */

@@ -122,7 +122,6 @@ int service_init_features(struct service *s) MUST_USE;   /* Errors: ERR_NOMEM */
 void service_lock_routing(struct service *s);
 uint32_t service_last_leader(const struct service *s, uint64_t group, uint64_t *term); /* cluster_leader_of() */
 uint64_t service_shard_map_revision(const struct service *s);
-bool service_listener_guarded(const struct service *s, const char *listener); /* cluster_listener_guarded() */
 void service_lock_shared(struct service *s);                                  /* shards_lock_shared() */
 void service_unlock_shared(struct service *s);
 void service_submit(struct service *s, uint64_t group, struct shard_op *op); /* op->done runs on this thread */

@@ -10,6 +10,7 @@ struct missing {
     Acl asked; /* points into this struct */
     struct access_names names; /* the roles are those of the last such call */
     uint64_t count;
+    bool is_told; /* to its user, since the last such call */
     UT_hash_handle hh;
     char host[HOST_SIZE]; /* of the last such call */
     char key[];           /* operation, resource, user, NUL, name, NUL, alias, NUL */
@@ -57,6 +58,7 @@ void missing_note(struct service *s, const Acl *asked, struct access_names names
         role_list_release(m->names.roles);
         m->names.roles = role_list_ref(names.roles);
         m->count++;
+        m->is_told = false;
         host_of(asked->host, m->host);
     }
 }
@@ -91,6 +93,22 @@ bool service_missing(struct service *s, void (*each)(void *data, Acl *asked, uin
         }
     }
     return !s->guard->missing_incomplete;
+}
+
+void missing_tell_user(struct service *s, const char *user, const char *name,
+                       void (*each)(void *data, Acl *asked, uint64_t count), void *data)
+{
+    for (struct missing *m = s->guard->missing; m != NULL; m = m->hh.next) {
+        if (m->is_told || strcmp(m->asked.user, user) != 0 || strcmp(m->asked.name, name) != 0) {
+            continue;
+        }
+        m->is_told = true;
+        /* Write on a topic includes it, and that is listed under the topic's name. */
+        if (m->asked.operation != ACL_IDEMPOTENT_WRITE && !guard_allows(s, &m->asked, m->names)) {
+            m->asked.deny = is_denied(s, m);
+            each(data, &m->asked, m->count);
+        }
+    }
 }
 
 void missing_free(struct service_guard *g)

@@ -156,6 +156,20 @@ struct lacking {
     char name[ACL_NAME_MAX + 1];
 };
 
+/* Kafka's errors have no text, so whoever looks for their cause looks into the log. */
+static void log_first_denial(struct service *hub, const char *user, const char *right)
+{
+    char quoted[2][ERRMSG_SIZE];
+
+    if (!hub->guard->has_logged_denial) {
+        hub->guard->has_logged_denial = true;
+        log_event(hub->env->logger, LOG_WARN, "acl_missing",
+                  "user=%s right=%s text=\"cairn acl missing prints the commands that grant this and later denied "
+                  "rights\"",
+                  log_quote(quoted[0], sizeof quoted[0], user), log_quote(quoted[1], sizeof quoted[1], right));
+    }
+}
+
 static void note_lacking(struct service *hub, void *data)
 {
     const struct lacking *l = data;
@@ -171,6 +185,9 @@ static void note_lacking(struct service *hub, void *data)
         snprintf(detail, sizeof detail, "%s %s %.255s%s%.100s", acl_operation_name(asked.operation),
                  acl_resource_name(asked.resource), asked.name, role[0] != '\0' ? ", denied to role " : "", role);
         audit_repeated(hub, &l->ctx, asked.user, "refused", detail);
+        if (l->grantable && rule == NULL) {
+            log_first_denial(hub, asked.user, detail);
+        }
     }
 }
 
@@ -261,6 +278,9 @@ const char *service_expels(const struct service *s, const struct service_context
     }
     if (who->hash != 0 && !password_holds(s, who) && !MUTANT(REMOVED_USER_STAYS)) {
         return "its user was removed, or has another password now";
+    }
+    if (who->proof == SERVICE_PROOF_OAUTHBEARER && guard_has_password(s, who->principal)) {
+        return GUARD_NAME_TAKEN;
     }
     if (who->has_session && session_table_find(metadata_fsm_sessions(service_metadata(s)), who->session) == NULL) {
         return "its session has ended";

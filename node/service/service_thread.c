@@ -71,9 +71,12 @@ uint32_t service_shards(const struct service *s)
     return shards_count(cluster_shards(constants(s)));
 }
 
-bool service_listener_guarded(const struct service *s, const char *listener)
+struct listener_policy guard_policy(const struct service *s, const char *listener)
 {
-    return cluster_listener_guarded(constants(s), listener);
+    if (strcmp(listener, SERVICE_CONSOLE_LISTENER) == 0) {
+        return (struct listener_policy){.authentication = "required", .authorization = "enforce"};
+    }
+    return listener_policy(routing(s), listener, (struct config_changes){});
 }
 
 void service_lock_shared(struct service *s)

@@ -595,7 +595,7 @@ def connection_quotas_apply(s):
     s.cairn("user create ann")
     s.cairn("user create bob")
     s.cairn("quota set --user ann --connections 1")
-    s.cairn("config set authentication=required --force")
+    s.cairn("config set authentication=required authorization=off --force")
     connection = http.client.HTTPConnection("127.0.0.1", s.port(1), timeout=120)
     with Stream(s, "counted", f"Authorization: {basic('ann')}\r\n") as stream:
         check("ann" in str(s.cairn("client list")).split(), "the list of clients does not have the stream's user")

@@ -111,7 +111,7 @@ def prepare(node):
 def secure(cluster, cairn):
     """As the manual's installation does, and then the page's own commands."""
     cairn.until("user create alice --admin", stdin="a long password\n")
-    cairn.until("config alter tls=required authentication=required authorization=enforce --force")
+    cairn.until("config alter tls=required authentication=required authorization=enforce join.allowed.nodes=4 --force")
     password = Path(cluster.dir, "cairn-password")
     password.write_text("another long password\n")
     for line in re.search(r"(?ms)^```sh prometheus\n(.*?)^```", MANUAL)[1].splitlines():

@@ -98,7 +98,8 @@ class Scene:
         self.root = Native(cluster.nodes[1])
         salted = hashlib.pbkdf2_hmac("sha256", PASSWORD.encode(), b"salt", 4096)
         with Kafka(cluster.nodes[1]) as kafka:
-            kafka.ask("alter_user_scram_credentials", deletions=[], upsertions=[{"name": user.name} for user in users[1:]],
+            kafka.ask("alter_user_scram_credentials", deletions=[],
+                      upsertions=[{"name": user.name} for user in users[1:] if not user.token],
                       mechanism=1, iterations=4096, salt=b"salt", salted_password=salted)
         self.must("alter_access", remove=None, credentials=[], quotas=[], members=members,
                   admins={"role": "may-root"} if members else {"user": "root"},

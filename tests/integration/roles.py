@@ -19,6 +19,7 @@ acls:
 - {role: temps, resource: topic, name: t, operations: [write], deny: true}
 - {user: "Group:temps", resource: topic, name: t, operations: [write]}
 """
+OLGA = {"user": "olga", "password": PASSWORD}
 FILE = "roles.yml --name mine"
 
 
@@ -55,8 +56,9 @@ def tokens(node, issuer):
         ("ann", {PATH: "crew"}, True),
         ("ann", claiming([*many, "crew"]), True),
         ("ann", claiming(["crew", "temps"]), False),
-        ("bob", claiming(["temps"]), False),
-        ("bob", {}, True),
+        ("eve", claiming(["temps"]), False),
+        ("eve", {}, True),
+        ("bob", {}, "a user who has a password"),
         ("crew", {"roles": ["crew"]}, False),
         ("ann", claiming(["bob", "Group:temps"]), False),
         ("Group:temps", {}, True),
@@ -65,7 +67,7 @@ def tokens(node, issuer):
         ("ann", claiming(["crew", {"name": "temps"}]), "not a string"),
         ("ann", {"name": "a\0"}, "not valid JSON"),
         ("ann", {"name": "\ud800"}, "not valid JSON"),
-        ("bob", {"_claim_names": {PATH: "src1"}}, "overage"),
+        ("eve", {"_claim_names": {PATH: "src1"}}, "overage"),
     ):
         with Kafka(node) as client:
             answer = client.bearer(issuer.token(user, **claims))
@@ -117,14 +119,14 @@ def other_threads_and_nodes(cluster, node, issuer):
         wait_until("a forwarded call passes", lambda: not client.ask("forward", **forwarded).errors(), 60)
 
 
-def administrators(cluster, issuer):
+def administrators(cluster):
     cluster.cairn("user create olga")
     cluster.cairn("user list", 0, "by role")
     cluster.cairn("role add ops pia")
     cluster.cairn("role add temps pia")
     cluster.cairn("user list", 0, '"pia" has no password, and is an administrator by the role "ops"')
     web = Http(cluster.nodes[1])
-    web.bearer(issuer.token("olga"))
+    web.plain("olga", PASSWORD)
     users = web.ask("", method="GET", target="/api/v1/users").all("body")[0]
     same("the users", json.loads(users), json.loads(cluster.cairn("user list --json", 0, '"admin_role": "ops"')))
     listed = json.loads(users)
@@ -146,7 +148,7 @@ def administrators(cluster, issuer):
         cluster.cairn("acl check olga write t --host 127.0.0.1", int(rule in blocking))
         cluster.cairn(f"acl revoke --deny {rule}")
     declare(cluster, DECLARED + "- {user: olga, resource: cluster, operations: [alter], deny: true}")
-    cluster.cairn(f"apply {FILE}", 1, "would lock you out", {"token": issuer.token("olga")})
+    cluster.cairn(f"apply {FILE}", 1, "would lock you out", OLGA)
     cluster.cairn("acl deny olga --all cluster")
     check("by role" not in cluster.cairn("user list"), "a blocked user is listed as an administrator")
     cluster.cairn("user alter olga --admin")
@@ -155,7 +157,7 @@ def administrators(cluster, issuer):
     cluster.cairn("acl revoke olga --deny --all cluster")
 
 
-def commands(cluster, issuer):
+def commands(cluster):
     cluster.cairn("acl list --user bob", 0, "acl list --role crew")
     cluster.cairn("role revoke crew dan", 1, "Roles from tokens")
     cluster.cairn("role add con User:alice", 2, 'without "User:"')
@@ -172,9 +174,8 @@ def commands(cluster, issuer):
     cluster.cairn("user delete bob")
     cluster.cairn("acl check bob read t", 1, "no rule allows it")
     cluster.cairn("acl check bob write t --role crew", 1, "role temps")
-    profile = {"token": issuer.token("olga")}
     declare(cluster, DECLARED.replace("[olga]", "[]").replace("[bob, eve]", "[]"))
-    cluster.cairn(f"apply {FILE} --prune", 1, "would lock you out", profile)
+    cluster.cairn(f"apply {FILE} --prune", 1, "would lock you out", OLGA)
     for roles, status, says in (
         ("{name: ops, admin: false}", 0, "- role ops (administrators)"),
         ("{name: ops}", 0, "No changes"),
@@ -185,7 +186,7 @@ def commands(cluster, issuer):
         cluster.cairn("apply roles.yml --dry-run", status, says)
     with Kafka(cluster.nodes[1]) as kafka, Native(cluster.nodes[1]) as old:
         for client in kafka, old:
-            client.bearer(profile["token"])
+            client.plain("olga", PASSWORD)
         rule = {"resource_type": 2, "resource_name": "k", "resource_pattern_type": 3, "host": "*", "operation": 3}
         same("CreateAcls", kafka.ask("create_acls", principal="Group:x", permission_type=2, **rule).errors(), [])
         every = dict.fromkeys(("resource_type_filter", "pattern_type_filter", "operation", "permission_type"), 1)
@@ -213,8 +214,8 @@ def roles(env):
         wait_until("the leader has the change", lambda: not Kafka(leader).bearer(issuer.token("ann")).errors(), 60)
         tokens(leader, issuer)
         other_threads_and_nodes(cluster, leader, issuer)
-        administrators(cluster, issuer)
-        commands(cluster, issuer)
+        administrators(cluster)
+        commands(cluster)
         cluster.cairn("config set authentication=off authorization=off --force")
         check("oauth_settings" not in cluster.cairn("cluster check --json", None), "equal settings are reported")
         cluster.nodes[2].term()

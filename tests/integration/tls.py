@@ -298,7 +298,7 @@ def safe_defaults(env):
         check(int(pathlib.Path("/proc/%d/coredump_filter" % node.process.pid).read_text(), 16) == 0, "a dump has memory")
         smith.profile("ann", tls_ca_file=smith.authority, user="ann", password=PASSWORD)
         smith.run("topic list", "ann")
-        smith.run("cluster check", "ann", says="may do everything")
+        check("may do everything" not in smith.run("cluster check", "ann"), "the ACLs are not enforced")
         smith.run("topic list", "tls", status=1, says="requires authentication")
         check(not smith.greets(node, None), "the port takes plaintext")
         strangers(smith, node)

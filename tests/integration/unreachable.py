@@ -91,7 +91,7 @@ def unreachable_listener(env):
         one, two, three = smith.cluster.nodes.values()
         smith.cluster.create_topic("t", PARTITIONS)
         smith.run("user create app --admin", stdin="a long password\n")
-        smith.set("listener.http.tls=off listener.http.authentication=off")
+        smith.set("listener.http.tls=off listener.http.authentication=off listener.http.authorization=off")
         smith.encrypt()
         smith.set("authentication=required")
         logged = {node: len(node.log()) for node in (one, two)}

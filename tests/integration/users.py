@@ -66,16 +66,17 @@ def passwords(cluster):
 
 def tokens(cluster, old, new):
     node = cluster.nodes[1]
-    good = old.token("alice")
+    cluster.cairn("user create alma --admin --no-password")
+    good = old.token("alma")
     forged = old.token("mallory").rsplit(".", 1)[0] + "." + good.rsplit(".", 1)[1]
     for door in Kafka, Native, Http:
         check(not door(node).bearer(good).errors() and door(node).bearer(forged).errors(), "tokens through " + door.__name__)
     for size in (21000, 300000):  # a user in thousands of directory groups
-        large = old.token("alice", groups="g" * size)
+        large = old.token("alma", groups="g" * size)
         check(not Kafka(node).bearer(large).errors(), "a token with %d bytes of claims is refused" % size)
-    for token in (old.token("alice", exp=time.time() - 60), old.token("alice", nbf=time.time() + 3000), old.token("alice", exp=None),
-                  old.token("alice", iss="other"), old.token("alice", aud=["other"]), old.token("LOCAL"), new.token("alice"),
-                  old.token("alice", {"alg": "HS256"}), old.token("alice", {"alg": "none"}).rsplit(".", 1)[0] + "."):
+    for token in (old.token("alma", exp=time.time() - 60), old.token("alma", nbf=time.time() + 3000), old.token("alma", exp=None),
+                  old.token("alma", iss="other"), old.token("alma", aud=["other"]), old.token("LOCAL"), new.token("alma"),
+                  old.token("alma", {"alg": "HS256"}), old.token("alma", {"alg": "none"}).rsplit(".", 1)[0] + "."):
         check(Kafka(node).bearer(token).errors() == [58], "this token is accepted: " + token)
     with open(old.file, "w") as f:
         f.write('{"keys": [')
@@ -84,7 +85,7 @@ def tokens(cluster, old, new):
     new.publish()
     wait_until("the old key is gone", lambda: Native(node).bearer(good).errors())
     with open(os.path.join(cluster.dir, "token"), "w") as f:
-        print(new.token("alice", aud=["other", "cairn"], groups="g" * 100000), file=f)
+        print(new.token("alma", aud=["other", "cairn"], groups="g" * 100000), file=f)
     cluster.cairn("user list", profile={"token_file": "token"})
     check(good[-30:] not in node.log(), "the log has a token")
 

@@ -118,12 +118,13 @@ def main():
         issuer = Issuer(cluster, "RS256")
         issuer.publish()
         with open(os.path.join(cluster.dir, "token"), "w") as f:
-            f.write(issuer.token("billing"))
+            f.write(issuer.token("billing-app"))
         cluster.cairn("cluster cert --dir tls --node 1=127.0.0.1 --client billing")
         cluster.config["tls.dir"] = os.path.join(cluster.dir, "tls/node-1")
         cluster.begin()
         for line in ("user create alice --admin", "user create billing", "topic create payments", "topic create cards",
                      "acl allow billing --read pay* --write pay* --read group:billing* --read subject:pay*",
+                     "acl allow billing-app --read pay* --write pay* --read group:billing* --read subject:pay*",
                      "config set tls=required authentication=required authorization=enforce 'tls.principal.rules=* => {CN}' --force"):
             cluster.cairn(line)
         for name in args.names:

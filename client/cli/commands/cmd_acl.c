@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "client/cli/cli.h"
+#include "client/cli/cluster/missing_acls.h"
 #include "client/cli/cluster/rule_change.h"
 #include "client/cli/commands/commands.h"
 #include "client/cli/commands/revocation.h"
@@ -438,61 +439,6 @@ static int run_check(struct cli *cli, const struct command *command, int argc, c
     return rv;
 }
 
-/* Clients choose these names, and somebody may feed the lines to a shell. */
-static void print_quoted(const char *text)
-{
-    bool plain = text[strspn(text, "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_-.:@")] == '\0';
-
-    fputs(plain ? " " : " '", stdout);
-    for (text = escaped(text); *text != '\0'; text++) {
-        if (*text == '\'') {
-            fputs("'\\''", stdout);
-        } else {
-            putchar(*text);
-        }
-    }
-    fputs(plain ? "" : "'", stdout);
-}
-
-/* Describing and producer ids come with other rights. */
-static bool is_implied(const struct cairn_access *all, const struct cairn_acl *rule)
-{
-    uint32_t operation = access_number_of(acl_operation_name, rule->operation);
-
-    for (size_t i = 0; i < all->acl_count && !rule->deny; i++) {
-        const struct cairn_acl *other = &all->acls[i];
-        if (other == rule || other->deny || strcmp(other->user, rule->user) != 0) {
-            continue;
-        }
-        if (operation == ACL_IDEMPOTENT_WRITE
-                ? strcmp(other->operation, "write") == 0 && strcmp(other->resource, "topic") == 0
-                : strcmp(other->name, rule->name) == 0 && strcmp(other->resource, rule->resource) == 0 &&
-                      acl_covers_operation(&(Acl){.operation = access_number_of(acl_operation_name, other->operation)},
-                                           operation)) {
-            return true;
-        }
-    }
-    return false;
-}
-
-/* Anybody can put a line here, by trying. So dangerous ones are comments. */
-static void print_missing(const struct cairn_acl *rule)
-{
-    bool administers = strcmp(rule->resource, "cluster") == 0 && strncmp(rule->operation, "alter", 5) == 0;
-    char text[ACL_RESOURCE_TEXT_SIZE];
-
-    fputs(rule->deny                                                ? "# a rule denies: "
-          : strchr(rule->name, '*') != NULL || rule->user[0] == '-' ? "# odd name: "
-          : administers                                             ? "# makes an administrator: "
-                                                                    : "",
-          stdout);
-    fputs("cairn acl allow", stdout);
-    print_quoted(rule->user);
-    printf(" --%s", rule->operation);
-    print_quoted(resource_text(rule, text));
-    printf("  # from %s\n", rule->host);
-}
-
 static int run_missing(struct cli *cli, const struct command *command, int argc, char **argv)
 {
     struct cairn_access *all;
@@ -509,11 +455,8 @@ static int run_missing(struct cli *cli, const struct command *command, int argc,
         print_rules(cli, all, NULL, NULL);
     } else if (all->acl_count == 0) {
         puts("# No request was missing a rule. Nodes check only with authorization = report or enforce.");
-    }
-    for (size_t i = 0; !cli->json && i < all->acl_count; i++) {
-        if (!is_implied(all, &all->acls[i])) {
-            print_missing(&all->acls[i]);
-        }
+    } else {
+        missing_acls_print(stdout, all);
     }
     if (all->incomplete) {
         fprintf(stderr, "cairn: the list may be incomplete: a node did not answer, or reached its limit of entries\n");
@@ -532,7 +475,7 @@ const struct command command_acl_allow = {
                 "  cairn acl allow shop --write orders --write subject:orders-value --host 10.0.0.0/8\n"
                 "  cairn acl allow prometheus --describe cluster\n"
                 "  cairn acl allow --role developers --all 'dev-*'\n",
-    .notes = RESOURCES " To enforce the rules: cairn config alter authentication=required authorization=enforce",
+    .notes = RESOURCES " To enforce the rules: cairn config alter authentication=required",
     .args = rule_table + 2,
     .run = run_change,
 };

@@ -4,6 +4,7 @@
 #include <unistd.h>
 
 #include "client/cli/cli.h"
+#include "client/cli/cluster/own_rights.h"
 #include "client/cli/commands/commands.h"
 #include "client/cli/output/output.h"
 #include "client/cli/records/coded.h"
@@ -643,6 +644,21 @@ static int consume_search(struct consume *c, int64_t from)
     return rv;
 }
 
+/* A consumer without rights is stopped at Describe. This makes the cluster record the rights that it really needs. */
+static void record_missing_rights(struct cli *cli, const struct consume_args *a)
+{
+    struct cairn_error ignored;
+
+    for (size_t i = 0; i < a->topics.count; i++) {
+        if (strpbrk(a->topics.items[i], "*?") == NULL) {
+            (void)own_right_check(cli, "read", "topic", a->topics.items[i], &ignored);
+        }
+    }
+    if (a->group != NULL) {
+        (void)own_right_check(cli, "read", "group", a->group, &ignored);
+    }
+}
+
 static int run_consume(struct cli *cli, const struct command *command, int argc, char **argv)
 {
     struct consume_args a = {.count = UINT64_MAX};
@@ -699,6 +715,9 @@ static int run_consume(struct cli *cli, const struct command *command, int argc,
         rv = rv == EXIT_OK ? consume_loop(&c) : rv;
     }
     (void)record_out_flush(&c.out);
+    if (rv == EXIT_FAILED && errors_show_denial()) {
+        record_missing_rights(cli, &a);
+    }
     if (c.coded != NULL) {
         coded_report(c.coded, true);
     }

@@ -9,6 +9,7 @@
 #include "client/cli/groups/retry_topics.h"
 #include "client/cli/groups/share_start.h"
 #include "client/cli/topics/undelete_warning.h"
+#include "client/src/admin/admin_config.h"
 
 #define EVALUATION_MS 3000
 #define QUEUE_OPENING_MS 3000U
@@ -20,7 +21,7 @@
 enum { ATTEMPTS, FIRST_DELAY, LONGEST_DELAY, NUMBERS };
 #define CONFIGS (2 * NUMBERS + 3)
 /* While retries are off, their numbers are configs of the group GROUP:saved. Nodes of all releases store these, and no
- * group with retries can have that name. */
+ * group with retries can have that name. The rights on GROUP cover them. */
 #define SAVED ":saved"
 #define NOT_GIVEN UINT32_MAX
 
@@ -93,7 +94,7 @@ static int set_configs(struct cli *cli, const char *group, bool on, const struct
     struct config_changes changes = {0};
     char digits[NUMBERS][12];
 
-    if (flags != CAIRN_CONFIG_DRY_RUN && cairn_admin_get_configs(cli->client, cli->timeout_ms, &list, NULL) != 0) {
+    if (flags != CAIRN_CONFIG_DRY_RUN && admin_get_configs(cli->client, "group.", cli->timeout_ms, &list, NULL) != 0) {
         cli_warn("the configs cannot be read, so earlier attempts and delays are neither saved nor restored");
     }
     for (size_t i = 0; i < NUMBERS; i++) {

@@ -1,5 +1,6 @@
 /* cairn cluster upgrade: shows the cluster version, and finalizes an upgrade. */
 #include "client/cli/cli.h"
+#include "client/cli/cluster/missing_acls.h"
 #include "client/cli/cluster/survey.h"
 #include "client/cli/commands/commands.h"
 #include "client/cli/output/json.h"
@@ -64,13 +65,31 @@ static int report_older_nodes(struct cli *cli, struct cairn_error *error)
     return older;
 }
 
+/* A refusal asks the operator to decide about ACLs. Returns the exit status. */
+static int explain_failure(struct cli *cli, const struct cairn_error *error)
+{
+    struct cairn_access *missing;
+    int rv = cli_fail(error);
+
+    if (error->code != CAIRN_ERR_REFUSED ||
+        cairn_admin_missing_acls(cli->client, cli_left_ms(cli), &missing, NULL) != 0) {
+        return rv;
+    }
+    (void)fputs(missing->acl_count > 0 ? "Since the nodes started, clients have used these rights without an ACL:\n"
+                                       : "Since the nodes started, no client has used a right without an ACL.\n",
+                stderr);
+    missing_acls_print(stderr, missing);
+    cairn_access_free(missing);
+    return rv;
+}
+
 static int finalize(struct cli *cli, const struct upgrade_args *args)
 {
     struct cairn_upgrade_preview *preview;
     struct cairn_error error;
 
     if (cairn_admin_preview_upgrade(cli->client, cli_left_ms(cli), &preview, &error) != 0) {
-        return cli_fail(&error);
+        return explain_failure(cli, &error);
     }
     uint32_t version = preview->cluster_version;
     uint32_t possible = preview->cluster_version_possible;

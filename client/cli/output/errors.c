@@ -161,6 +161,16 @@ static bool lacks_a_leader(const struct cli *cli, int status)
     return needs_leaders && (status == EXIT_UNREACHABLE || (status == EXIT_FAILED && is_silent));
 }
 
+bool errors_show_denial(void)
+{
+    flockfile(stderr);
+    recent.text[recent.size] = '\0';
+    bool is_denial = (recent.code >= CAIRN_ERR_FORBIDDEN && recent.code <= CAIRN_ERR_TRANSACTION_FORBIDDEN) ||
+                     strstr(recent.text, "is not authorized") != NULL;
+    funlockfile(stderr);
+    return is_denial;
+}
+
 int errors_end(const struct cli *cli, int status)
 {
     uint32_t cut_off = cli->client != NULL ? admin_cut_off_node(cli->client) : 0;

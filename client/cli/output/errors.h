@@ -10,6 +10,8 @@ void errors_init(void);
 int cli_fail(const struct cairn_error *error);
 /* @command NULL: `cairn` itself. */
 int cli_usage(const struct command *command, const char *format, ...) __attribute__((format(printf, 2, 3)));
+/* Whether the error that the command has printed is about a missing right. */
+bool errors_show_denial(void);
 /* With --json, repeats the error that the command has printed as a last line of JSON on stderr. A command that reports
  * a failure only in its result on stdout gets no such line. Returns @status. */
 int errors_end(const struct cli *cli, int status);

@@ -335,7 +335,8 @@ CAIRN_API int cairn_admin_drain_node(struct cairn_client *client, uint32_t node,
 CAIRN_API int cairn_admin_finalize_upgrade(struct cairn_client *client, uint32_t timeout_ms, uint32_t *version,
                                            struct cairn_error *error);
 /* Tells the versions before and after cairn_admin_finalize_upgrade(), and changes nothing. Only nodes of release 0.8.0
- * can list topics that would lose records, and then refuse to finalize. Later ones lose none by finalizing. */
+ * can list topics that would lose records, and then refuse to finalize. Later ones lose none by finalizing.
+ * Errors: CAIRN_ERR_REFUSED (the cluster requires logins, so its config "authorization" must be set first). */
 CAIRN_API int cairn_admin_preview_upgrade(struct cairn_client *client, uint32_t timeout_ms,
                                           struct cairn_upgrade_preview **preview, struct cairn_error *error);
 CAIRN_API void cairn_upgrade_preview_free(struct cairn_upgrade_preview *preview); /* NULL is allowed */

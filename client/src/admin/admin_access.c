@@ -449,25 +449,15 @@ static void missing_in(struct result *r)
     }
 }
 
-int cairn_admin_missing_acls(struct cairn_client *client, uint32_t timeout_ms, struct cairn_access **out,
-                             struct cairn_error *error)
+static int collect_missing(struct cairn_client *client, const Cairn__Native__DescribeAccessRequest *m,
+                           struct cairn_access **out, struct cairn_error *error)
 {
-    Cairn__Native__DescribeAccessRequest m = CAIRN__NATIVE__DESCRIBE_ACCESS_REQUEST__INIT;
     struct admin_part *parts;
     struct result *r;
     size_t n_parts;
     size_t n = 0;
-    int rv;
+    int rv = admin_ask_nodes(client, m, m->timeout_ms, "missing rules", &parts, &n_parts, error);
 
-    m.timeout_ms = timeout_ms;
-    rv = describe(client, &m, "missing rules", out, error); /* a refusal must not look like nodes that are silent */
-    if (rv != 0) {
-        return rv;
-    }
-    cairn_access_free(*out);
-    *out = NULL;
-    m.missing = true;
-    rv = admin_ask_nodes(client, &m, timeout_ms, "missing rules", &parts, &n_parts, error);
     if (rv != 0) {
         return rv;
     }
@@ -481,4 +471,33 @@ int cairn_admin_missing_acls(struct cairn_client *client, uint32_t timeout_ms, s
     missing_in(r);
     *out = &r->access;
     return 0;
+}
+
+int cairn_admin_missing_acls(struct cairn_client *client, uint32_t timeout_ms, struct cairn_access **out,
+                             struct cairn_error *error)
+{
+    Cairn__Native__DescribeAccessRequest m = CAIRN__NATIVE__DESCRIBE_ACCESS_REQUEST__INIT;
+    int rv;
+
+    m.timeout_ms = timeout_ms;
+    rv = describe(client, &m, "missing rules", out, error); /* a refusal must not look like nodes that are silent */
+    if (rv != 0) {
+        return rv;
+    }
+    cairn_access_free(*out);
+    *out = NULL;
+    m.missing = true;
+    return collect_missing(client, &m, out, error);
+}
+
+int admin_own_missing_acls(struct cairn_client *client, const char *name, uint32_t timeout_ms,
+                           struct cairn_access **out, struct cairn_error *error)
+{
+    Cairn__Native__DescribeAccessRequest m = CAIRN__NATIVE__DESCRIBE_ACCESS_REQUEST__INIT;
+    Acl own = acl_make("", ACL_NOTHING, 0, name, "");
+
+    m.timeout_ms = timeout_ms;
+    m.missing = true;
+    m.check = &own;
+    return collect_missing(client, &m, out, error);
 }

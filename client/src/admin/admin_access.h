@@ -16,6 +16,10 @@ struct access_side {
  * message_free(). */
 int admin_change_access(struct cairn_client *client, struct access_side remove, struct access_side put,
                         uint32_t timeout_ms, Cairn__Native__AlterAccessResponse **response, struct cairn_error *error);
+/* Like cairn_admin_missing_acls(), for the caller's own user and the resources called @name. It needs no right, and
+ * returns each denial only once. */
+int admin_own_missing_acls(struct cairn_client *client, const char *name, uint32_t timeout_ms,
+                           struct cairn_access **out, struct cairn_error *error);
 /* The field not_enforced of the response from which @access was made. */
 const char *admin_access_not_enforced(const struct cairn_access *access);
 

@@ -16,8 +16,7 @@
 struct listeners {
     const struct service *service;
     bool (*is_affected)(const struct listeners *l, const char *name);
-    const struct metadata_setting *changes; /* of the cluster's configs, which count as made */
-    size_t n_changes;
+    struct config_changes changes;
     const char *names[NAMED_MAX];
     size_t n;
     bool has_more;
@@ -68,38 +67,19 @@ static bool find_listeners(struct listeners *l)
     return l->n > 0;
 }
 
-/* @name is that of a listener, or "" for a general config. NULL: it has no value, or was reset. */
-static const char *value_of(const struct listeners *l, enum cluster_config id, const char *name)
+static bool is_set(const struct listeners *l, enum cluster_config id, const char *name)
 {
-    const struct metadata_fsm *m = service_metadata(l->service);
-    char found[CLUSTER_CONFIG_KEY_SIZE];
-
-    for (size_t i = l->n_changes; i-- > 0;) {
-        if (cluster_config_find(l->changes[i].key, found) == id && strcmp(found, name) == 0) {
-            return l->changes[i].value[0] != '\0' ? l->changes[i].value : NULL;
-        }
-    }
-    return name[0] != '\0' ? cluster_config_named(m, id, name) : cluster_config_text(m, id);
-}
-
-static bool has_value(const struct listeners *l, enum cluster_config own, const char *name, enum cluster_config general,
-                      const char *wanted)
-{
-    const char *value = value_of(l, own, name);
-
-    value = value != NULL ? value : value_of(l, general, "");
-    return strcmp(value != NULL ? value : cluster_config_rows[general].rule.value_default, wanted) == 0;
+    return listener_config(service_metadata(l->service), id, name, l->changes) != NULL;
 }
 
 static bool is_open(const struct listeners *l, const char *name)
 {
-    return !has_value(l, CLUSTER_CONFIG_LISTENER_AUTHORIZATION, name, CLUSTER_CONFIG_AUTHORIZATION, "enforce");
+    return strcmp(listener_policy(service_cluster(l->service), name, l->changes).authorization, "enforce") != 0;
 }
 
 static bool has_no_logins(const struct listeners *l, const char *name)
 {
-    return !service_listener_guarded(l->service, name) &&
-           has_value(l, CLUSTER_CONFIG_LISTENER_AUTHENTICATION, name, CLUSTER_CONFIG_AUTHENTICATION, "off");
+    return strcmp(listener_policy(service_cluster(l->service), name, l->changes).authentication, "off") == 0;
 }
 
 static bool enforces_without_logins(const struct listeners *l, const char *name)
@@ -125,10 +105,10 @@ static void describe(const struct listeners *l, const char *before, const char *
     (void)snprintf(out->fix, sizeof out->fix, "cairn config alter");
     for (size_t i = 0; i < l->n; i++) {
         const char *name = l->names[i];
-        bool has_own = value_of(l, CLUSTER_CONFIG_LISTENER_AUTHORIZATION, name) != NULL;
+        bool has_own = is_set(l, CLUSTER_CONFIG_LISTENER_AUTHORIZATION, name);
 
         append(out->problem, sizeof out->problem, i > 0 ? ", \"" : " \"", name, "\"");
-        if (has_no_logins(l, name) && (has_own || value_of(l, CLUSTER_CONFIG_LISTENER_AUTHENTICATION, name) != NULL)) {
+        if (has_no_logins(l, name) && (has_own || is_set(l, CLUSTER_CONFIG_LISTENER_AUTHENTICATION, name))) {
             append(out->fix, sizeof out->fix, " listener.", name, ".authentication=required");
         } else if (has_no_logins(l, name)) {
             sets_authentication = true;
@@ -159,8 +139,7 @@ bool rules_not_enforced(const struct service *s, struct not_enforced *out)
 bool rules_lack_logins(const struct service *s, const struct metadata_setting *changes, size_t n_changes,
                        struct not_enforced *out)
 {
-    struct listeners l = {
-        .service = s, .is_affected = enforces_without_logins, .changes = changes, .n_changes = n_changes};
+    struct listeners l = {.service = s, .is_affected = enforces_without_logins, .changes = {changes, n_changes}};
     bool matters = n_changes == 0;
 
     for (size_t i = 0; i < n_changes && !matters; i++) {

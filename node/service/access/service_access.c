@@ -7,6 +7,7 @@
 #include "node/service/access/access_internal.h"
 #include "node/service/access/oidc_discovery.h"
 #include "node/service/access/service_login.h"
+#include "node/service/service_administrators.h"
 
 bool service_access_check(const struct service *s, const Acl *asked, struct role_list *roles, const char **admin_role,
                           const Acl **rule)
@@ -56,7 +57,13 @@ static void propose(struct service_access *a)
     Cairn__Command__MetadataCommand command = CAIRN__COMMAND__METADATA_COMMAND__INIT;
     Cairn__Native__AccessChange change = CAIRN__NATIVE__ACCESS_CHANGE__INIT;
     uint8_t secret[GUARD_DIGEST_SIZE];
+    const char *lock_out =
+        a->listener != NULL ? administrators_lock_out(a->service, a->listener, &a->remove, &a->put) : NULL;
 
+    if (lock_out != NULL) {
+        finish(a, ERR_REFUSED, lock_out);
+        return;
+    }
     if (guard_random(a->service, secret) != 0) {
         finish(a, ERR_NOMEM, NULL);
         return;
@@ -129,6 +136,7 @@ void service_access(struct service *s, const struct service_context *ctx, struct
     int rv = authorize(s, ctx, a);
 
     a->service = s;
+    a->listener = ctx->who->proof != SERVICE_PROOF_LOCAL ? ctx->listener : NULL;
     cairn__native__access_items__init(&a->remove);
     cairn__native__access_items__init(&a->put);
     if (rv != 0) {

@@ -27,12 +27,13 @@ struct service_access {
     struct cluster_confirmations confirmations; /* zeros if nothing had to change */
     /* used by the service */
     struct service *service;
+    const char *listener; /* of the client; NULL: admin.sock, or this node */
     struct cluster_barrier barrier;
     struct cluster_proposal proposal;
     struct service_change changing;
 };
 
-/* Errors: ERR_FORBIDDEN, those of access_apply(), cluster_barrier() and
+/* Errors: ERR_FORBIDDEN; ERR_REFUSED no administrator would be left; those of access_apply(), cluster_barrier() and
  * cluster_propose(). */
 void service_access(struct service *s, const struct service_context *ctx, struct service_access *a);
 

@@ -293,6 +293,9 @@ static const char *check_token(struct service_login_step *step, bool *needs_keys
     }
     role_list_release(step->roles);
     step->roles = jwt.roles;
+    if (guard_has_password(s, jwt.subject)) {
+        return GUARD_NAME_TAKEN;
+    }
     snprintf(step->login->user, sizeof step->login->user, "%s", jwt.subject);
     step->lifetime_ms = left_ms > LIFETIME_MIN_MS ? (uint64_t)left_ms : LIFETIME_MIN_MS;
     const char *unprefixed = jwt.subject + (oauth->prefix != NULL ? strlen(oauth->prefix) : 0);

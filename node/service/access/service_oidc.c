@@ -216,6 +216,8 @@ static void check_id_token(struct service_wait *wait, int error)
         fail(o, ERR_BUSY, "the node cannot load the provider's keys");
     } else if (wrong != NULL) {
         fail(o, ERR_AUTHENTICATION, wrong);
+    } else if (guard_has_password(s, jwt.subject)) {
+        fail(o, ERR_AUTHENTICATION, GUARD_NAME_TAKEN);
     } else if (!service_identity_set(&who, SERVICE_PROOF_OAUTHBEARER, jwt.subject)) {
         fail(o, ERR_AUTHENTICATION, "no user may have the name that the ID token gives");
     } else {

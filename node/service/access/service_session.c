@@ -363,6 +363,9 @@ static int identify(struct service *s, const struct operation *o, const ConsoleS
         !service_identity_set(&who, proof, session->user)) {
         return ERR_AUTHENTICATION;
     }
+    if (proof == SERVICE_PROOF_OAUTHBEARER && guard_has_password(s, session->user)) {
+        return ERR_AUTHENTICATION;
+    }
     for (size_t i = 0; i < session->n_roles; i++) {
         roles[i] = session->roles[i];
     }

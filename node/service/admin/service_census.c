@@ -7,6 +7,7 @@
 
 #include "node/service/service_internal.h"
 #include "node/service/admin/service_lockout.h"
+#include "node/service/service_http_clients.h"
 #include "node/service/task/peer.h"
 #include "proto/native/merge.h"
 
@@ -88,14 +89,19 @@ void admin_handle_clients(struct task *t, void *data)
     struct lockout future;
     struct row *rows;
     size_t count = 1;
+    const struct list *lists[] = {&s->clients, http_clients_recent(s)};
+    size_t n_lists = q->n_changes > 0 ? 2 : 1; /* the recent ones only count for lock-outs */
 
-    list_for_each (pos, &s->clients) {
-        count++;
+    for (size_t i = 0; i < n_lists; i++) {
+        list_for_each (pos, lists[i]) {
+            count++;
+        }
     }
     lockout_init(&future, s, q);
     m.answered = true;
     m.wall_ms = env_wall_ms(s->env);
     m.unserved = borrow(future.unserved);
+    m.undecided = borrow(future.undecided);
     if (own != NULL) {
         certificate.from_ms = own->from_ms;
         certificate.until_ms = own->until_ms;
@@ -106,8 +112,11 @@ void admin_handle_clients(struct task *t, void *data)
     }
     rows = task_alloc(t, count, sizeof *rows);
     m.clients = task_alloc(t, count, sizeof m.clients[0]);
-    if (rows != NULL && m.clients != NULL) {
-        list_for_each (pos, &s->clients) {
+    if (rows == NULL || m.clients == NULL) {
+        return;
+    }
+    for (size_t i = 0; i < n_lists; i++) {
+        list_for_each (pos, lists[i]) {
             const struct service_client *client = list_entry(pos, struct service_client, link);
             if (q->n_changes == 0 || lockout_hits(&future, client)) {
                 describe(&rows[m.connections], client, env_now_ms(s->env));
@@ -115,9 +124,9 @@ void admin_handle_clients(struct task *t, void *data)
                 m.connections++;
             }
         }
-        join_equal(&m, MIN(q->bytes_max, SERVICE_CENSUS_MAX_BYTES));
-        peer_respond(t, &m);
     }
+    join_equal(&m, MIN(q->bytes_max, SERVICE_CENSUS_MAX_BYTES));
+    peer_respond(t, &m);
 }
 
 /* ---- calling all nodes ---- */

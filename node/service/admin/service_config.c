@@ -165,6 +165,15 @@ static int veto_kms_key(struct service_config *c, const char *value)
     return ERR_INVALID_CONFIG;
 }
 
+static int veto_node_ids(struct service_config *c, const char *value)
+{
+    if (value[strspn(value, "0123456789,")] == '\0') {
+        return 0;
+    }
+    snprintf(c->text, sizeof c->text, "join.allowed.nodes is a list of node ids without spaces, such as 4,5");
+    return ERR_INVALID_CONFIG;
+}
+
 /* Refuses a value that its row allows, but that does not fit the cluster as it is now. Returns 0, or an error with
  * c->text. */
 static int veto(struct service_config *c, const struct metadata_setting *change)
@@ -191,6 +200,8 @@ static int veto(struct service_config *c, const struct metadata_setting *change)
     case CLUSTER_CONFIG_STREAMS_OFFSETS_MS:
     case CLUSTER_CONFIG_STREAMS_ASSIGNOR:
         return veto_group(c, change, name);
+    case CLUSTER_CONFIG_JOIN_ALLOWED_NODES:
+        return veto_node_ids(c, change->value);
     case CLUSTER_CONFIG_BUCKET_KEY:
         return veto_bucket_key(c, change->value);
     case CLUSTER_CONFIG_BUCKET_KMS_KEY_ID:

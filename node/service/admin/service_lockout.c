@@ -2,8 +2,10 @@
 
 #include <stdio.h>
 #include <string.h>
+#include <sys/param.h>
 
-#include "node/service/service_internal.h"
+#include "node/service/service_administrators.h"
+#include "node/service/service_guard.h"
 #include "node/service/service_listeners.h"
 #include "node/service/service_rights.h"
 #include "proto/base/mutant.h"
@@ -12,52 +14,44 @@
 
 /* ---- on each node ---- */
 
-/* The value of a config after the changes. @name stands for the '*' in its key, or is "". NULL: it has none. */
-static const char *value_after(const struct service *s, const Cairn__Native__CensusQuestion *q, enum cluster_config id,
-                               const char *name)
+static const char *general_after(const struct metadata_fsm *m, enum cluster_config id, struct config_changes changes)
 {
-    const struct metadata_fsm *m = service_metadata(s);
-    const char *initial = name[0] != '\0' ? NULL : cluster_config_rows[id].rule.value_default;
-    char found[CLUSTER_CONFIG_KEY_SIZE];
-
-    for (size_t i = q->n_changes; i-- > 0;) {
-        if (cluster_config_find(q->changes[i]->key, found) == id && strcmp(found, name) == 0) {
-            return q->changes[i]->value[0] != '\0' ? q->changes[i]->value : initial;
-        }
-    }
-    return name[0] != '\0' ? cluster_config_named(m, id, name) : cluster_config_text(m, id);
-}
-
-static const char *listener_after(const struct service *s, const Cairn__Native__CensusQuestion *q,
-                                  enum cluster_config all, enum cluster_config one, const char *listener)
-{
-    const char *own = value_after(s, q, one, listener);
-
-    return own != NULL ? own : value_after(s, q, all, "");
+    return cluster_config_after(m, id, changes.items, (uint32_t)changes.n);
 }
 
 void lockout_init(struct lockout *future, const struct service *s, const Cairn__Native__CensusQuestion *q)
 {
+    const struct metadata_fsm *m = service_metadata(s);
     bool certified = tls_usable(cluster_certificate(service_cluster(s), TLS_SERVER)->context, env_wall_ms(s->env));
+    struct metadata_setting items[SERVICE_CONFIG_CHANGES_MAX];
+    const struct config_changes changes = {items, MIN(q->n_changes, SERVICE_CONFIG_CHANGES_MAX)};
 
-    *future = (struct lockout){
-        .service = s, .rules = value_after(s, q, CLUSTER_CONFIG_TLS_PRINCIPAL_RULES, ""), .unserved = ""};
+    for (size_t i = 0; i < changes.n; i++) {
+        items[i] = (struct metadata_setting){q->changes[i]->key, q->changes[i]->value};
+    }
+    *future = (struct lockout){.service = s,
+                               .rules = general_after(m, CLUSTER_CONFIG_TLS_PRINCIPAL_RULES, changes),
+                               .unserved = "",
+                               .undecided = ""};
     for (unsigned i = 0; i < PORT_PEERS; i++) {
         const struct cluster_port *port = cluster_port(service_cluster(s), i);
         if (port->name == NULL) {
             continue;
         }
-        future->tls[i] = tls_mode_of(listener_after(s, q, CLUSTER_CONFIG_TLS, CLUSTER_CONFIG_LISTENER_TLS, port->name));
-        future->authentication[i] =
-            listener_after(s, q, CLUSTER_CONFIG_AUTHENTICATION, CLUSTER_CONFIG_LISTENER_AUTHENTICATION, port->name);
-        future->authorization[i] =
-            listener_after(s, q, CLUSTER_CONFIG_AUTHORIZATION, CLUSTER_CONFIG_LISTENER_AUTHORIZATION, port->name);
+        const char *tls = listener_config(m, CLUSTER_CONFIG_LISTENER_TLS, port->name, changes);
+        struct listener_policy policy = listener_policy(service_cluster(s), port->name, changes);
+
+        future->tls[i] = tls_mode_of(tls != NULL ? tls : general_after(m, CLUSTER_CONFIG_TLS, changes));
+        future->authentication[i] = policy.authentication;
+        future->authorization[i] = policy.authorization;
         if (port->guarded) {
             future->tls[i] = TLS_REQUIRED;
-            future->authentication[i] = "required";
         }
         if (future->tls[i] == TLS_REQUIRED && port->mode != TLS_REQUIRED && !certified) {
             future->unserved = port->name;
+        }
+        if (policy.is_undecided) {
+            future->undecided = port->name;
         }
     }
 }
@@ -95,8 +89,8 @@ bool lockout_hits(const struct lockout *future, const struct service_client *cli
         return false;
     }
     return future->tls[client->port] == (client->who->encrypted ? TLS_OFF : TLS_REQUIRED) ||
-           !service_client_keeps_name(client, future->rules) || loses_rights(future, client) ||
-           hits_http_producer(future, client) ||
+           (client->certificate != NULL && !service_client_keeps_name(client, future->rules)) ||
+           loses_rights(future, client) || hits_http_producer(future, client) ||
            service_authentication_locks_out(client->ctx, future->authentication[client->port]) ||
            service_authorization_locks_out(future->service, client->ctx, future->authorization[client->port]);
 }
@@ -211,6 +205,49 @@ static void name_client(char *names, const Cairn__Native__ConnectedClient *clien
     }
 }
 
+static bool begins_to_be(const char *value, const char *before, const char *after)
+{
+    return strcmp(before, value) != 0 && strcmp(after, value) == 0;
+}
+
+/* Before finalizing, requiring logins would leave every user an administrator. */
+static bool leaves_acls_undecided(const struct service_config *c)
+{
+    const struct cluster *cluster = service_cluster(c->service);
+    const struct config_changes changes = {c->changes, c->n_changes};
+
+    for (unsigned i = 0; i < PORT_PEERS; i++) {
+        const char *listener = cluster_port(cluster, i)->name;
+
+        if (listener != NULL && listener_policy(cluster, listener, changes).is_undecided &&
+            !guard_policy(c->service, listener).is_undecided) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Whether nobody could undo the changes on the listener through which they come. */
+static bool leaves_nobody_in_control(const struct service_config *c)
+{
+    const struct service *s = c->service;
+    const struct service_context *ctx = c->ctx;
+
+    if (ctx->who->proof == SERVICE_PROOF_LOCAL || administrators_exist(s)) {
+        return false;
+    }
+    struct listener_policy before = guard_policy(s, ctx->listener);
+    struct listener_policy after =
+        listener_policy(service_cluster(s), ctx->listener, (struct config_changes){c->changes, c->n_changes});
+
+    if (begins_to_be("required", before.authentication, after.authentication) && !service_has_users(s) &&
+        ctx->who->proof != SERVICE_PROOF_CERTIFICATE) {
+        return true;
+    }
+    return begins_to_be("enforce", before.authorization, after.authorization) &&
+           !service_has_right(s, ctx, ACL_ALTER_CONFIGS, ACL_CLUSTER, ACL_CLUSTER_NAME);
+}
+
 int lockout_judge(struct service_config *c, Cairn__Native__NodeCensus *const *nodes, uint32_t n)
 {
     char names[NAMES_SIZE] = "";
@@ -219,6 +256,10 @@ int lockout_judge(struct service_config *c, Cairn__Native__NodeCensus *const *no
 
     if (requires_peers_tls(c) && judge_peers(c, nodes, n) != 0) {
         return ERR_INVALID_CONFIG;
+    }
+    if (leaves_acls_undecided(c)) {
+        return REFUSE(c, "until the upgrade is finalized, requiring logins does not enforce ACLs by itself. Add "
+                         "authorization=enforce, or authorization=off to let every user do everything");
     }
     for (uint32_t i = 0; i < n; i++) {
         const Cairn__Native__NodeCensus *node = nodes[i];
@@ -233,6 +274,10 @@ int lockout_judge(struct service_config *c, Cairn__Native__NodeCensus *const *no
         for (size_t k = 0; k < node->n_clients; k++) {
             name_client(names, node->clients[k]);
         }
+    }
+    if (!c->force && leaves_nobody_in_control(c)) {
+        return REFUSE(c, "this would lock out everybody, because the cluster has no administrator. Create one first "
+                         "(cairn user create NAME --admin), or use --force");
     }
     if (connections > 0 && !c->force) {
         return REFUSE(c, "this would lock out %u connection%s:%s see `cairn client list`. Change them, or use --force",

@@ -15,6 +15,7 @@ struct lockout {
     const char *authorization[PORT_PEERS];
     const char *rules;
     const char *unserved; /* a listener that would take nobody; "": none */
+    const char *undecided; /* a listener with listener_policy.is_undecided; "": none */
 };
 
 void lockout_init(struct lockout *future, const struct service *s, const Cairn__Native__CensusQuestion *q);

@@ -2,6 +2,7 @@
 
 #include <stdio.h>
 
+#include "node/service/admin/service_census.h"
 #include "node/service/service_internal.h"
 
 static void finish(struct service_upgrade *u, int error, const char *text)
@@ -20,18 +21,39 @@ static void raised(struct cluster_proposal *proposal, int error, const struct me
     finish(u, error, reply != NULL ? reply->text : "");
 }
 
-static void current(struct cluster_barrier *barrier, int error)
+/* Only a node knows which of its ports are guarded, so all are asked. */
+static void census_done(void *data, int error, Cairn__Native__NodeCensus **nodes, uint32_t n)
 {
-    struct service_upgrade *u = container_of(barrier, struct service_upgrade, barrier);
-    const struct metadata_fsm *m = service_metadata(u->service);
+    struct service_upgrade *u = data;
 
-    if (error != 0 || !u->finalize || metadata_fsm_version(m) >= metadata_fsm_version_possible(m)) {
+    for (uint32_t i = 0; i < n; i++) {
+        if (nodes[i]->undecided[0] != '\0') {
+            finish(u, ERR_REFUSED,
+                   "the cluster requires logins, but has never set authorization. Grant what \"cairn acl missing\" "
+                   "lists, and run \"cairn config alter authorization=enforce\". Or set authorization=off: then every "
+                   "user is an administrator");
+            return;
+        }
+    }
+    if (error != 0 || !u->finalize) {
         finish(u, error, "");
         return;
     }
     u->proposal.done = raised;
     u->proposal.timeout_ms = u->timeout_ms;
     control_finalize(service_cluster(u->service), &u->proposal);
+}
+
+static void current(struct cluster_barrier *barrier, int error)
+{
+    struct service_upgrade *u = container_of(barrier, struct service_upgrade, barrier);
+    const struct metadata_fsm *m = service_metadata(u->service);
+
+    if (error != 0 || !(u->finalize || u->preview) || metadata_fsm_version(m) >= metadata_fsm_version_possible(m)) {
+        finish(u, error, "");
+        return;
+    }
+    service_census(u->service, 0, NULL, 0, census_done, u);
 }
 
 void service_upgrade(struct service *s, const struct service_context *ctx, struct service_upgrade *u)

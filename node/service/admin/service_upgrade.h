@@ -7,6 +7,7 @@
 /* The caller embeds it and owns it again at @done. */
 struct service_upgrade {
     bool finalize; /* raise the version to the newest one that all nodes know; otherwise only read it */
+    bool preview;  /* without @finalize: fail if that would be refused */
     uint32_t timeout_ms;
     void (*done)(struct service_upgrade *u);
     /* results */
@@ -20,7 +21,8 @@ struct service_upgrade {
     struct cluster_proposal proposal;
 };
 
-/* @done runs exactly once, never inside the call. Errors: those of cluster_barrier() and cluster_propose(). */
+/* @done runs exactly once, never inside the call. Errors: ERR_REFUSED the operator must set authorization first; those
+ * of cluster_barrier() and cluster_propose(). */
 void service_upgrade(struct service *s, const struct service_context *ctx, struct service_upgrade *u);
 
 #endif

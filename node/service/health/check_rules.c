@@ -9,7 +9,6 @@
 
 #define LOG_CHECK_MS 1000
 
-/* A new cluster on a network asks for a login by itself, but only an operator can write its rules. */
 static bool has_logins_without_rules(struct service *s)
 {
     for (unsigned i = 0; i < PORT_PEERS; i++) {

@@ -41,6 +41,7 @@ final class Logins {
         node.require("", "config", "alter", prefix + ".tls=" + (protocol.name.endsWith("SSL") ? "required" : "off"),
             prefix + ".authentication=" + (sasl || !node.tls.clients.isEmpty() ? "required" : "off"),
             prefix + ".authorization=" + (acls ? "enforce" : "off"),
+            "join.allowed.nodes=1,2,3,4,5,6,7,8,9", // some tests add brokers later
             Nodes.REAUTH + "=" + settings.getOrDefault(Nodes.REAUTH, 0));
     }
 

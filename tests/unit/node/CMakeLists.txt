@@ -98,7 +98,7 @@ cairn_test(test_account SOURCES service/test_account.c LIBS cairn_service)
 cairn_test(test_lag_rules SOURCES service/test_lag_rules.c LIBS cairn_service)
 cairn_test(test_alert_week SOURCES service/test_alert_week.c LIBS cairn_service)
 cairn_test(test_group_swarm SOURCES service/test_group_swarm.c service/group_swarm.c LIBS cairn_test_door)
-foreach(name test_access test_sessions sim_access sim_expiry sim_space)
+foreach(name test_access test_required_logins test_sessions sim_access sim_expiry sim_space)
     cairn_test(${name} SOURCES service/${name}.c LIBS cairn_test_door)
 endforeach()
 cairn_test(sim_remedies LIBS cairn_test_door $<TARGET_PROPERTY:cairn_cli,LINK_LIBRARIES>

@@ -29,6 +29,7 @@ static int setup(void **state)
     admin = door_connect_admin(&d, 1);
     assert_int_equal(access_wait(admin, access_send_user(admin, "ann", 1)), 0);
     assert_int_equal(access_wait(admin, access_send_user(admin, "bob", 2)), 0);
+    set("authorization", "off");
     set("authentication", "required");
     return 0;
 }
@@ -74,6 +75,7 @@ static void a_change_is_answered_before_it_closes_its_own_connection(void **stat
         door_run(&d, 2000);
         admin = door_connect_admin(&d, 1);
         assert_int_equal(access_wait(admin, access_send_user(admin, "ann", 1)), 0);
+        set("authorization", "off");
         set("authentication", "required");
         c = door_connect(&d, 1);
         assert_int_equal(access_login(c, "ann", 1), 0);
@@ -150,7 +152,7 @@ static void a_flood_of_refusals_makes_few_records(void **state)
     assert_int_equal(door_list_offset(admin, &topic->id, 1, -1, &end), 0);
     assert_int_equal(end, 2 * SERVICE_AUDIT_DIFFERENT_MAX + 1);
     assert_int_equal(door_list_offset(admin, &topic->id, 0, -1, &end), 0);
-    assert_int_equal(end, 6); /* two users, two settings, and their old values */
+    assert_int_equal(end, 8); /* two users, three settings, and their old values */
 }
 
 static void unknown_fields_are_not_replicated(void **state)
