@@ -31,8 +31,7 @@ static json_t *administrators(const struct service *s)
 
 json_t *security_settings(const struct service *s)
 {
-    static const enum cluster_config ids[] = {CLUSTER_CONFIG_AUTHENTICATION, CLUSTER_CONFIG_AUTHORIZATION,
-                                              CLUSTER_CONFIG_TLS_PRINCIPAL_RULES};
+    static const enum cluster_config ids[] = {CLUSTER_CONFIG_AUTHENTICATION, CLUSTER_CONFIG_TLS_PRINCIPAL_RULES};
     const struct service_security *node = &s->guard->params;
     const struct metadata_fsm *m = service_metadata(s);
     json_t *all = json_object();
@@ -41,6 +40,7 @@ json_t *security_settings(const struct service *s)
     for (size_t i = 0; i < sizeof ids / sizeof ids[0]; i++) {
         ok = ok && add(all, cluster_config_rows[ids[i]].rule.key, cluster_config_text(m, ids[i]));
     }
+    ok = ok && add(all, "authorization", guard_policy(s, "").authorization); /* its default depends on the logins */
     cluster_config_for_each (setting, m) {
         enum cluster_config id = cluster_config_find(setting->key, NULL);
         if (id == CLUSTER_CONFIG_LISTENER_TLS || id == CLUSTER_CONFIG_LISTENER_AUTHENTICATION ||
