@@ -293,17 +293,19 @@ static void take_moves(struct plan *plan, const Cairn__Native__SurveyResponse *s
 static json_t *load_json(const struct plan *plan, set128 set)
 {
     json_int_t replicas = 0, leaders = 0, coordinators = 0, bytes = 0, load = 0;
+    json_int_t coordinator_leaders = 0;
 
     for (; set != 0; set &= set - 1) {
         const struct plan_node *n = &plan->nodes[set128_first(set)];
         replicas += n->replicas[0];
         leaders += n->leaders[0];
         coordinators += n->replicas[1];
+        coordinator_leaders += n->leaders[1];
         bytes += n->bytes;
         load += n->load;
     }
-    return json_pack("{s:I, s:I, s:I, s:I, s:I}", "replicas", replicas, "leaders", leaders, "coordinators",
-                     coordinators, "bytes", bytes, "load", load);
+    return json_pack("{s:I, s:I, s:I, s:I, s:I, s:I}", "replicas", replicas, "leaders", leaders, "coordinators",
+                     coordinators, "coordinator_leaders", coordinator_leaders, "bytes", bytes, "load", load);
 }
 
 void plan_add_nodes(json_t *document, const Cairn__Native__SurveyResponse *s, const struct plan *before,

@@ -289,7 +289,7 @@ class Tour:
         s.run("consume growing --group waiting")
         s.write("growing", [{"value": "unread"}])
         s.run("topic alter growing --partitions 2 --keep-order --group waiting --producer-wait 1s")
-        b.visit("topics/growing/partitions")
+        b.visit("topics/growing")
         b.shows("The partitions from 1 on are held", 'group "waiting" to finish 1 record', "cairn topic alter growing --release")
         self.judge("held")
         s.run("group delete waiting")
@@ -318,6 +318,98 @@ class Tour:
         b.press("Delete")
         b.submit()
         b.shows("No quotas")
+
+    def typed_filters(self):
+        b, s = self.b, self.s
+        s.run("topic create typed --partitions 4")
+        s.write("typed", [{"key": "a", "value": "1"}, {"key": "c", "value": "2"}])
+        b.visit("topics/typed")
+        b.shows("2 found")
+        b.fill("Key", "a")
+        b.press("Export")
+        same("the export", [json.loads(line)["key"] for line in self.saved("typed.jsonl").splitlines()], ["a"])
+        b.js("document.querySelector('[name=key]').select()")
+        b.keys("c")
+        b.js("document.querySelector('.tabs a[href$=partitions]').click()")
+        b.shows("Start offset")
+        b.back()
+        b.shows("1 found", "--key c")
+        b.js("document.querySelector('[name=key]').focus()")
+        b.back()
+        b.shows("--key a")
+        same("the field", b.js("document.querySelector('[name=key]').value"), "a")
+
+    def resend_with_another_key(self):
+        b, s = self.b, self.s
+        where = {r["key"]: r["partition"] for r in s.read("typed")}
+        check(where["a"] != where["c"], str(where))
+        b.visit("topics/typed?record=%d/0" % where["a"])
+        b.shows("2 found", "Partition %d, offset 0" % where["a"])
+        b.press("Resend")
+        b.shows("Resend a record")
+        b.replace("Key", "c")
+        b.shows("Partition By key")
+        b.submit()
+        b.shows("Produced to partition %d, offset 1." % where["c"], "3 found")
+        b.press("Produce…")
+        b.shows("cairn produce --topic typed", where="dialog")
+        b.js("""void (window.fetch = (real => (url, how) => url.endsWith('/records') ? Promise.reject(new TypeError()) : real(url, how))(fetch))""")
+        b.submit()
+        b.shows("The outcome is unknown", where="dialog")
+        b.refresh()
+
+    def replaced_objects(self):
+        b, s = self.b, self.s
+        b.visit("topics/typed/settings")
+        b.press("Delete topic")
+        b.shows("Undelete Possible for 60 min", where="dialog")
+        s.run("topic delete typed --purge")
+        s.run("topic create typed --partitions 1")
+        self.confirm("typed", "has changed since the preview")
+        b.keys(Keys.ESCAPE)
+        s.open_transaction("later", "typed")
+        b.visit("transactions")
+        b.shows("later Ongoing")
+        b.press("Abort later")
+        b.shows("Its records and offset commits are discarded")
+        s.run("txn abort later")
+        s.open_transaction("later", "typed")
+        self.confirm("later", "This transaction has ended")
+        b.keys(Keys.ESCAPE)
+        s.run("txn abort later")
+        s.run("topic delete typed --purge")
+
+    def units(self):
+        b, s = self.b, self.s
+        for key, parse, texts in [("retention.bytes", "parseSize", ["20M", "1.5 GB", "64kib", "100b", "7", "2x", "-5"]),
+                                  ("retention.ms", "parseDuration", ["1h30m", "2 weeks", "P1DT12H", "pt90s", "7", "500ms", "1M", "P"])]:
+            parsed = b.js("""import('./units.js').then(units => arguments[1].map(text => {
+                try { return String(units[arguments[0]](text, 1)) } catch { return null } }))""", parse, texts)
+            for text, number in zip(texts, parsed):
+                with s.open("topics/orders/configs", "POST", {"configs": {key: text}, "validate_only": True}) as answer:
+                    same(text + " is valid", number is not None, answer.status == 200)
+            same(key, [n for n in parsed if n], ["20971520", "1500000000", "65536", "100", "7"] if parse == "parseSize" else
+                 ["5400000", "1209600000", "129600000", "90000", "7", "500"])
+        b.visit("quotas")
+        for is_new in True, False:
+            b.press("Create")
+            b.fill("Client ID", "typed ")
+            b.fill("Limit", "-5")
+            b.shows("above 0", where="dialog")
+            b.replace("Limit", "20M")
+            if is_new:
+                b.submit()
+                b.shows("Saved the quota", "21 MB/s")
+        b.shows("This quota already exists", where="dialog")
+        b.keys(Keys.ESCAPE)
+        same("the quotas", [(q["client"], q["value"]) for q in json.loads(s.run("quota list --json"))["quotas"]], [("typed", 20 << 20)])
+        s.run("quota alter --client typed --produce none")
+        s.run("config alter moves.concurrency=9")
+        b.visit("configs?find=MOVES.Concurrency")
+        b.press("Reset moves.concurrency")
+        b.shows("9 → default")
+        b.submit()
+        b.shows("Changed moves.concurrency")
 
     def share_group(self):
         b, s = self.b, self.s
@@ -783,7 +875,7 @@ class Tour:
     def forecast(self):
         """The figures are made up, so that each has its own value."""
         b = self.b
-        node = {"node": 1, "rack": MARKUP, "before": {"replicas": 9, "leaders": 3, "bytes": 12e6},
+        node = {"node": 1, "rack": MARKUP, "before": {"replicas": 5, "coordinators": 4, "leaders": 2, "coordinator_leaders": 1, "bytes": 12e6},
                 "after": {"replicas": 7, "leaders": 3, "bytes": 8e6}, "fill_percent": {"before": 12, "peak": 14, "after": 8}}
         silent = {"node": 2, "rack": "", "before": node["after"], "after": node["before"]}
         rows = b.js("""(async (nodes, status) => {
@@ -874,8 +966,14 @@ class Tour:
         b.press("Discard all")
         self.confirm("billing", "other letters with the same origin, key and value were open")
         b.visit("topics/orders/dead")
+        b.fill("Reason contains", "typed")
         b.press("Discard all")
-        b.shows("Discarded 1 record")
+        b.shows('reason "typed"', "No dead letters match", where="dialog")
+        b.keys(Keys.ESCAPE)
+        b.visit("topics/orders/dead")
+        b.shows("1 dead letter")
+        b.press("Discard…")
+        b.shows("Discarded 1 record Original orders/0/")
         self.confirm("billing", "Discarded 1 dead letter")
         same("the letters of another topic", "payments" in self.s.run("dead list billing"), True)
         self.s.run("group reset-offsets billing --topic billing.retry --topic orders --to-latest --no-dry-run")
@@ -962,7 +1060,8 @@ def served_bytes(s, files):
 
 def main():
     steps = """empty fill full loading search hostile_records hostile_page sorting formats schedule create_with_configs schemas lag_between_samples changes
-               commands_in_findings subjects_of_findings navigation field_columns undelete held_partitions settings share_group backup erasure produce resend transactions mirrors forecast reassignments nodes log_dirs dead_letters
+               commands_in_findings subjects_of_findings navigation field_columns undelete held_partitions typed_filters resend_with_another_key replaced_objects units
+               settings share_group backup erasure produce resend transactions mirrors forecast reassignments nodes log_dirs dead_letters
                old_decimals clients login access roles read_only one_node_down no_majority""".split()
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("build_dir")

@@ -15,8 +15,10 @@ const editUser = (old, isFirst) => change({
   async preview(v) {
     const name = old?.name ?? v.name, admin = v.admin === 'true'
     if (!old && !(name && v.password)) return {}
+    const now = (await get('users')).users.find(u => u.name === name)
     return {
-      obstacle: !old && (await get('users')).users.some(u => u.name === name) && 'This user already exists.',
+      identity: `administrator: ${now?.admin}`,
+      obstacle: old ? !now && 'This user has been deleted.' : now && 'This user already exists.',
       warning: isFirst ? 'The console will require a login from now on.' : old && v.password && 'Connections that use the old password will be closed.',
       run: () => post(path(name), {admin, password: v.password || undefined}).then(() => `Saved "${name}".`),
     }

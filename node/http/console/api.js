@@ -41,6 +41,8 @@ export async function page(path, body, signal) {
 }
 export const get = async path => (await page(path)).data
 export const post = async (path, body = {}) => (await page(path, body)).data
+// The value in effect. undefined: the user may not see it.
+export const clusterConfig = name => get('configs').then(all => all.find(c => c.name === name)?.effective, () => undefined)
 export const remove = path => send('DELETE', path)
 
 // Calls step(lines, progress) for each step of a search. The lines are the records up to the progress's cursor.

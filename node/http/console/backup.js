@@ -5,7 +5,7 @@ import {TIME, bones, bytes, column, count, dot, empty, facts, field, get, go, he
 const STALE_SHOWN = 8
 let round = 0 // pressing Show reads the list again
 
-// The list comes from the bucket, so it is not refreshed by itself.
+// The list comes from the bucket, so it is read again only when the backup's state or its newest point changes.
 function load(request) {
   const state = {loading: true}
   get('backup/points?' + request).then(data => ({data}), error => ({error})).then(result => redraw(Object.assign(state, result, {loading: false})))
@@ -14,7 +14,7 @@ function load(request) {
 
 function points(b, q) {
   const request = query({time_ms: q.time && Math.max(1, +new Date(q.time))})
-  const {data, error} = keep(`points ${b.url} ${request} ${round}`, () => load(request))
+  const {data, error} = keep(`points ${b.url} ${b.state} ${b.newest?.number} ${request} ${round}`, () => load(request))
   const show = values => go(values, round++)
   return html`<h2>Restore points</h2><form class="row apart bottom" data-submit="${on(show)}">
     ${field(`Around this time, ${zone}`, 'time', q.time, TIME)}<button>Show</button></form>${note(error && error.message + '.', 'bad')}

@@ -3,15 +3,17 @@ import {get, remove} from './api.js'
 import {word} from './format.js'
 import {html, show} from './html.js'
 import {button, facts, field, note, same} from './parts.js'
-import {draw, on, redraw, refresh, toast} from './view.js'
+import {changes, draw, on, redraw, refresh, toast} from './view.js'
 
 const TYPING_MS = 300
 const WAITING_MS = 2000
+const UNANSWERED = /^(CLOSED|TIMEOUT|UNKNOWN_OUTCOME|5\d\d|undefined)$/ // a proxy's status, or a response that broke off
 const dialog = document.querySelector('dialog')
 let current = null, cluster
 
 // preview(values) returns {facts, command, run}, and perhaps `picture`, `warning`, `obstacle`, or `confirm`: the name that
 // must be typed, because data would be lost. With `waits`, the preview is repeated, because its obstacle may go away.
+// With `identity`, it is repeated before run(), which is left out if the name belongs to another object by then.
 // run() returns a sentence that says what was done.
 export function change({title, verb, dismiss = 'Cancel', values = {}, fields = () => '', preview}) {
   current = {title, verb, dismiss, values, fields, preview}
@@ -43,6 +45,7 @@ async function look(c) {
 
 function edit(c, {typed, ...values}) {
   c.typed = typed
+  for (const {name, value} of dialog.querySelectorAll('.fields input:not([type=password], [data-exact])')) values[name] = value.trim()
   if (Object.keys(values).some(name => values[name] !== String(c.values[name] ?? ''))) {
     clearTimeout(c.timer)
     Object.assign(c, {values, plan: null, typed: null, error: null, timer: setTimeout(look, TYPING_MS, c)})
@@ -54,14 +57,20 @@ const isReady = ({plan, running, typed}) => plan?.run && !plan.obstacle && !runn
 async function run(c) {
   if (!isReady(c)) return
   c.running = true
+  const {plan} = c
+  let isSent = false
   try {
-    toast(await c.plan.run())
+    if (plan.identity && (await c.preview(c.values)).identity !== plan.identity) throw new Error('This has changed since the preview, so nothing was done')
+    isSent = true
+    toast(await plan.run())
     if (c === current) dialog.close()
   } catch (error) {
-    Object.assign(c, {running: false, plan: null, typed: null, error: error.message + '.'})
+    const doubt = isSent && UNANSWERED.test(error.code) ? ' The outcome is unknown. Check whether it was done before you try again.' : ''
+    Object.assign(c, {running: false, plan: null, typed: null, error: `${error.message}.${doubt}`})
     if (!dialog.open) toast(c.error)
     look(c)
   }
+  changes.made++
   refresh()
   redraw()
 }

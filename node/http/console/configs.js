@@ -1,5 +1,5 @@
 // The cluster configs.
-import {action, actions, change, configValue, field, html, listPage, many, none, note, post, sentences, textOf, use, word} from './common.js'
+import {actions, change, configValue, editActions, field, html, listPage, many, none, note, post, sentences, textOf, use, word} from './common.js'
 import {needsOnCluster} from './rights.js'
 import {amount} from './topic.js'
 
@@ -11,10 +11,10 @@ async function effect(loss) {
 }
 
 // A name with * is a pattern, in which the user fills in a group, a listener or a node.
-const edit = c => change({
+const edit = (c, resets) => change({
   title: `Edit ${c.name}`,
   verb: 'Save',
-  values: {name: c.name, value: c.source === 'cluster' ? c.value : ''},
+  values: {name: c.name, value: c.source === 'cluster' && !resets ? c.value : ''},
   fields: v => [c.name.includes('*') && field('Config, with a name in place of *', 'name', v.name),
     field('Value', 'value', v.value, html`placeholder="default"`), html`<p class="whole soft">${c.help}</p>`],
   async preview({name = c.name, value}) {
@@ -46,6 +46,6 @@ export function configs() {
     ['Value', 'mono', inEffect],
     ['Source', '', c => isSet(c) ? c.source : none(c.source), 'source'],
     ['Description', 'rest', c => none(c.help)],
-    actions(c => action('Edit', c.name, needsOnCluster('alter-configs', () => edit(c)))),
+    actions(c => editActions(c.name, isSet(c), resets => needsOnCluster('alter-configs', () => edit(c, resets)))),
   ], 'config describe')]
 }

@@ -48,6 +48,8 @@ const settle = (verb, filter, one) => change({
     const warnings = discards ? [] : [...await redriveWarnings(filter.group), ...found]
     return {
       facts: [[discards ? 'Discarded' : 'Redelivered', many(sum(ranges, r => r.letters), 'record')],
+        one ? ['Original', `${one.original_topic}/${one.original_partition}/${one.original_offset}`]
+          : ['Filter', ['topic', 'reason', 'key'].filter(name => filter[name]).map(name => `${name} "${filter[name]}"`).join(', ') || 'None'],
         ['Affected', `Only this group${discards ? '' : `, through the topic ${filter.group}.retry`}`],
         ...warnings.map(text => ['Warning', text])],
       obstacle: !ranges.length && 'No dead letters match.',
@@ -70,6 +72,11 @@ const settle = (verb, filter, one) => change({
     }
   },
 })
+
+const settleButton = (verb, filter, one, kind) =>
+  button(verb + (one ? '…' : ' all…'), needs('read', 'group', filter.group, () => settle(verb, filter, one)), kind)
+// They belong to the filter's form, so that they obey what was typed into it.
+const settleAll = filter => filter.group && [settleButton('Redrive', filter, null, 'sp go'), settleButton('Discard', filter)]
 
 // Like a search, the list goes on until it has a page, or has seen all letters.
 class Letters {
@@ -108,8 +115,7 @@ function list(filter) {
   const cause = filter.key || filter.reason ? 'None matches the filter.' : `Group "${filter.group}" has none${filter.topic ? ' from this topic' : ''}.`
   if (!found?.length) return state.loading ? bones : html`${warning}${empty('No dead letters', cause)}`
   return html`${warning}<div class="row apart"><p><b>${many(found.length, 'dead letter')}</b>, oldest first.${next && ' More may follow.'}</p>
-    ${next && button('Next', () => state.ask(next))}${button('Redrive all…', needs('read', 'group', filter.group, () => settle('Redrive', filter)), 'sp go')}
-    ${button('Discard all…', needs('read', 'group', filter.group, () => settle('Discard', filter)))}</div>${table('Dead letters', [
+    ${next && button('Next', () => state.ask(next))}</div>${table('Dead letters', [
       column(`Last failure, ${zone}`, 'mono', 'last_failure_ms', time),
       ['Original', 'mono', l => html`<a href="#/topics/${encodeURIComponent(l.original_topic)}?partition=${l.original_partition}&from_offset=${
         l.original_offset}&oldest_first=true&record=${l.original_partition}/${l.original_offset}">${!filter.topic && l.original_topic + '/'}${l.original_partition}/${l.original_offset}</a>`],
@@ -117,7 +123,7 @@ function list(filter) {
       ['Reason', '', l => textOf(l, 'reason'), 'reason'],
       ['Key', 'mono key', l => brief(l, 'key')],
       ['Value', 'mono rest', l => brief(l.value_size < 0 ? {value: null} : l, 'value')],
-      actions(l => button('Redrive…', needs('read', 'group', filter.group, () => settle('Redrive', filter, l)))),
+      actions(l => [settleButton('Redrive', filter, l), ' ', settleButton('Discard', filter, l)]),
     ], found)}`
 }
 
@@ -131,8 +137,8 @@ function ownersOf(name, configs, owning) {
 export function groupDeadLetters({id, name, q}) {
   const filter = {group: name, reason: q.reason, key: q.key, avro_bytes: q.avro_bytes}
   return html`<h1>Dead letters of <a href="#/groups/${id}">${name}</a></h1>
-    <form class="apart" data-submit="${on(go)}"><div class="fields">${field('Reason contains', 'reason', q.reason)}${field('Key', 'key', q.key)}</div>
-    <div class="row apart"><button>Show</button></div></form><div>${list(filter)}</div>${same(command('list', filter))}`
+    <form class="apart" role="search" data-submit="${on(go)}"><div class="fields">${field('Reason contains', 'reason', q.reason)}${field('Key', 'key', q.key)}</div>
+    <div class="row apart"><button>Show</button>${settleAll(filter)}</div></form><div>${list(filter)}</div>${same(command('list', filter))}`
 }
 
 export function deadLetters({id, name, q}) {
@@ -146,10 +152,10 @@ export function deadLetters({id, name, q}) {
   const filter = {group: q.group ?? groups[0], topic: own.length ? undefined : name, reason: q.reason, key: q.key, avro_bytes: q.avro_bytes}
   const present = configs.find(c => DEAD_TOPIC_KEY.exec(c.name)?.[1] === filter.group)?.value ?? PREFIX + filter.group
   if (declaring.length || name.startsWith(PREFIX) && name !== present) filter.dead_topic = name // an external or a previous one
-  return html`<form data-submit="${on(go)}"><div class="fields">
+  return html`<form role="search" data-submit="${on(go)}"><div class="fields">
     ${field('Group', 'group', filter.group)}${field('Reason contains', 'reason', q.reason)}${field('Key', 'key', q.key)}</div>
     <div class="row apart"><button>Show</button>${groups.length > 1 && html`<span class="soft">Groups with dead letters:</span>${
-      groups.slice(0, 12).map(group => html`<a href="${linkWith({group})}">${group}</a>`)}`}</div></form>
+      groups.slice(0, 12).map(group => html`<a href="${linkWith({group})}">${group}</a>`)}`}${settleAll(filter)}</div></form>
     ${loaded(owners, () => filter.group ? list(filter)
       : empty('No dead-letter topics', 'To enable retries for a group:', 'cairn group retries billing on'))}
     ${same(command('list', {...filter, group: filter.group ?? 'GROUP'}))}`

@@ -5,8 +5,10 @@ const TIGHT_PERCENT = 75 // a plan warns of a fuller log
 const ALL_SHOWN_MAX = 16
 const MOST_CHANGED_SHOWN = 8
 
-const difference = ({before, after}) => Math.abs(before.replicas - after.replicas) + Math.abs(before.leaders - after.leaders)
-const counts = key => ({before, after}) => before[key] === after[key] ? count(after[key]) : `${count(before[key])} → ${count(after[key])}`
+// As on the other pages, the internal partitions count too.
+const replicas = side => side.replicas + (side.coordinators ?? 0), leaders = side => side.leaders + (side.coordinator_leaders ?? 0)
+const difference = ({before, after}) => Math.abs(replicas(before) - replicas(after)) + Math.abs(leaders(before) - leaders(after))
+const counts = of => ({before, after}) => of(before) === of(after) ? count(of(after)) : `${count(of(before))} → ${count(of(after))}`
 const fill = (percent, size, more) => percent == null ? unknown
   : html`${percent}\xa0% ${none(['(', bytes(size), more, ')'])}${bar(Math.min(1, percent / 100), percent > TIGHT_PERCENT)}`
 
@@ -22,8 +24,8 @@ export function forecast(nodes, status) {
     fill(percent?.after, after.bytes, percent?.peak > Math.max(percent?.before, percent?.after) && `, peak ${percent.peak}\xa0%`)
   return html`<div class="forecast apart">${table('Nodes before and after', [
     ['Node', '', n => [n.node, ' ', n.rack && none(`(${n.rack})`)]],
-    ['Replicas', 'n', counts('replicas')],
-    ['Leaders', 'n', counts('leaders')],
+    ['Replicas', 'n', counts(replicas)],
+    ['Leaders', 'n', counts(leaders)],
     ['Used space now', 'n', used],
     ['Live data now', 'n', n => fill(n.fill_percent?.before, n.before.bytes)],
     ['Live data after', 'n', after],

@@ -25,7 +25,9 @@ export const atLeast = (format, whole, part) => whole == null && part > 0 ? html
 export const many = (n, thing) => `${count(n)} ${thing}${n === 1 ? '' : 's'}`
 export const sum = (items, of) => items.reduce((all, item) => all + of(item), 0)
 
-export const zone = 'UTC' + new Date().toTimeString().slice(12, 17).replace('+0000', '').replace(/\d\d$/, ':$&')
+// A zone's name holds for all times, and its offset only for one: daylight saving changes it.
+export const zone = Intl.DateTimeFormat().resolvedOptions().timeZone
+export const offsetAt = ms => 'UTC' + new Date(ms).toTimeString().slice(12, 17).replace('+0000', '').replace(/\d\d$/, ':$&')
 export const exactTime = known(ms => ms === -1 ? 'no timestamp'
   : new Date(ms - new Date(ms).getTimezoneOffset() * 60000).toJSON()?.replace('T', ' ').slice(0, -1) ?? String(ms))
 export const time = known(ms => exactTime(ms).slice(0, 19))

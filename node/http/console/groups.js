@@ -5,7 +5,7 @@ import {NUMBER, PAGE, TIME, actions, atLeast, button, capped, change, column, co
 import {groupDeadLetters} from './dead.js'
 import {ALERTS, LOSS_IN, LOST, STATUS, groupStatus} from './lag.js'
 import {queues} from './queues.js'
-import {needs} from './rights.js'
+import {needs, seesOnlySome} from './rights.js'
 import {recordActions, running} from './skip.js'
 
 const OFFSETS_AT_ONCE = 2000
@@ -34,7 +34,8 @@ export const groupList = (answer, topic) => html`
     ['Dead letters', 'n', g => g.dead_letters > 0 ? html`<a class="link" href="#/groups/${idOf(g)}/dead">${count(g.dead_letters)}</a>` : count(g.dead_letters), 'dead_letters'],
   ], total > MEASURED_GROUPS_MAX ? groups : groups.map(g => withCurrentLag(g, topic)), total),
   total > MEASURED_GROUPS_MAX && html`<p class="soft apart">Lag is sampled every 10 s. Open a group for its current lag.</p>`] : !nodes_silent &&
-    empty('No consumer groups', 'A group appears when a consumer joins it:', `cairn consume --topic ${word(topic ?? 'orders')} --group billing`))}
+    (seesOnlySome() ? empty('No visible groups', 'You see only the groups that you have a permission for.')
+      : empty('No consumer groups', 'A group appears when a consumer joins it:', `cairn consume --topic ${word(topic ?? 'orders')} --group billing`)))}
   ${same('cairn group list')}`
 
 export function groups({q}) {

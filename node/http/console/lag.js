@@ -1,5 +1,5 @@
 // The status of a consumer group and of its partitions, and its account.
-import {button, change, column, count, dot, field, html, many, none, note, post, query, seconds, textOf, tile, time, use, word, zone} from './common.js'
+import {button, change, column, count, dot, durationField, field, html, many, none, note, parseDuration, post, query, seconds, textOf, tile, time, use, word, zone} from './common.js'
 import {needs} from './rights.js'
 import {recordActions} from './skip.js'
 
@@ -52,9 +52,9 @@ const setObjective = ({name}, now) => change({
   title: `Lag objective of group "${name}"`,
   verb: 'Save',
   values: {group: name, value: String(now || 300)},
-  fields: v => [field('Group, or a prefix with *', 'group', v.group), field('Seconds (0: none)', 'value', v.value)],
-  async preview({group, value}) {
-    const key = `group.${group}.lag.objective.seconds`, changes = {[key]: value.trim()}
+  fields: v => [field('Group, or a prefix with *', 'group', v.group), durationField('Seconds (0: none)', 'value', v.value)],
+  async preview({group, value: text}) {
+    const value = text && String(parseDuration(text, 1000) / 1000), key = `group.${group}.lag.objective.seconds`, changes = {[key]: value}
     await post('configs', {changes, validate_only: true})
     return {
       facts: [['Alert', +value ? `When a record has been due for more than ${seconds(+value)}` : 'No objective of its own']],

@@ -23,6 +23,8 @@ export const button = (text, action, kind) => html`<button type="button" class="
   html`aria-disabled="true" title="${action.denied}"`} data-click="${on(action.denied ? () => toast(action.denied) : action)}">${text}</button>`
 // A button in a table row. Screen readers also hear which item it is for.
 export const action = (verb, item, run) => button(html`${verb}<span class="unseen"> ${item}</span>…`, run)
+// Of a config. opener(resets) returns the action that opens its dialog.
+export const editActions = (name, isSet, opener) => [action('Edit', name, opener(false)), ' ', isSet && action('Reset', name, opener(true))]
 export const toggle = (text, pressed, action) =>
   html`<button type="button" aria-pressed="${String(!!pressed)}" data-click="${on(action)}">${text}</button>`
 export const TIME = html`type="datetime-local" step="1"`, NUMBER = html`type="number" min="0"`
@@ -111,7 +113,8 @@ export function filter(label) {
 
 // A page for a list that the API returns whole. The filter looks at text(item).
 export function listPage(noun, answer, all, [label, text], buttons, columns, command, intro) {
-  const title = noun[0].toUpperCase() + noun.slice(1) + 's', items = all?.filter(item => text(item).includes(place().q.find ?? ''))
+  const find = place().q.find?.trim() ?? ''
+  const title = noun[0].toUpperCase() + noun.slice(1) + 's', items = all?.filter(item => text(item).toLowerCase().includes(find.toLowerCase()))
   return html`${head(title, answer, () => many(items.length, noun) + '.', buttons)}${intro}${filter(label + ' contains')}${silent(answer)}
-    ${loaded(answer, () => items.length ? paged(title, columns, items) : empty(`No ${noun}s`))}${same('cairn ' + command)}`
+    ${loaded(answer, () => items.length ? paged(title, columns, items) : empty(`No ${find && 'matching '}${noun}s`))}${same('cairn ' + command)}`
 }

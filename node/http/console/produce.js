@@ -27,8 +27,8 @@ function open(first, raw) {
     title: `${raw ? 'Resend' : 'Produce'} a record`,
     verb: 'Produce',
     values: first,
-    fields: v => [field('Topic', 'topic', v.topic, 'required'), field('Partition', 'partition', v.partition, html`type="number" min="0" placeholder="by key"`),
-      'key' in first && field('Key', 'key', v.key, html`placeholder="null"`), format(v, 'key'),
+    fields: v => [field('Topic', 'topic', v.topic, 'required'), field('Partition', 'partition', v.partition, html`type="number" min="0" placeholder="automatic"`),
+      'key' in first && field('Key', 'key', v.key, html`placeholder="null" data-exact`), format(v, 'key'),
       'value' in first && textarea('Value', 'value', v.value, 6), format(v, 'value'),
       'headers' in first && textarea('Headers, one NAME=VALUE per line', 'headers', v.headers, 2)],
     async preview(v) {
@@ -37,7 +37,8 @@ function open(first, raw) {
         return {obstacle: 'This topic is read-only, because it is mirrored or being restored. Choose another one.'}
       }
       const isKept = name => raw && v[name] === first[name] && v[name + 'As'] === first[name + 'As']
-      const record = {partition: v.partition === '' ? undefined : +v.partition,
+      const staysInPlace = isKept('topic') && isKept('key') // another key or topic has another partition
+      const record = {partition: v.partition !== '' ? +v.partition : staysInPlace ? raw.partition : undefined,
         headers: isKept('headers') ? raw.headers : v.headers.split('\n').filter(Boolean).map(header)}
       const warnings = []
       for (const side of SIDES) {
@@ -46,7 +47,7 @@ function open(first, raw) {
         if (raw && !isKept(side)) record.headers = record.headers?.filter(h => h.key !== `__${side}_schema_id`)
       }
       return {
-        facts: raw && [['Copied unchanged', [...SIDES, 'headers'].filter(isKept).join(', ') || 'nothing']],
+        facts: raw && [['Partition', record.partition ?? 'By key'], ['Copied unchanged', [...SIDES, 'headers'].filter(isKept).join(', ') || 'nothing']],
         warning: warnings.join(' '),
         obstacle: JSON.stringify(record).length > 1e6 && 'This record is too large for the console.',
         command: `cairn produce --topic ${word(v.topic)}${v.valueAs === 'schema' ? ` --schema ${word(v.topic + '-value')}` : ''}`,
@@ -63,7 +64,7 @@ export async function produce({id, name}) {
 
 // Only text that survives a form field can be edited.
 export function resend(raw, readable) {
-  const first = {topic: raw.topic, partition: String(raw.partition)}, {headers = []} = raw
+  const first = {topic: raw.topic, partition: ''}, {headers = []} = raw
   for (const side of SIDES) {
     const text = readable[side]
     if (text === null || fits(text, side === 'key' ? /\n/ : null)) {

@@ -1,5 +1,5 @@
 // Quotas of users, client ids and addresses.
-import {action, actions, button, change, count, field, html, listPage, none, post, rate, select, textOf, use, word} from './common.js'
+import {action, actions, button, change, count, field, get, listPage, none, parseSize, post, rate, select, sizeField, textOf, use, word} from './common.js'
 import {needsOnCluster} from './rights.js'
 
 const KINDS = [['produce', 'Produce, bytes/s'], ['consume', 'Consume, bytes/s'], ['partitions', 'Partitions created or deleted/s'],
@@ -8,29 +8,38 @@ const NAMES = [['user', 'User'], ['client', 'Client ID'], ['address', 'Address']
 
 const whose = q => NAMES.filter(([key]) => q[key]).map(([key]) => `--${key} ${word(q[key])}`).join(' ')
 const command = (q, value) => `cairn quota alter ${whose(q)} --${q.quota} ${value}`
-const limit = ({quota, value}) => /^(produce|consume)$/.test(quota) ? rate(value) : Number.isInteger(value) ? count(value) : value
+const label = q => `${whose(q)} --${q.quota}`
+const isRate = ({quota = KINDS[0][0]}) => /^(produce|consume)$/.test(quota)
+const limit = q => isRate(q) ? rate(q.value) : Number.isInteger(q.value) ? count(q.value) : q.value
 
 const edit = old => change({
-  title: old ? `Edit quota: ${whose(old)} --${old.quota}` : 'Create quota',
+  title: old ? 'Edit quota: ' + label(old) : 'Create quota',
   verb: 'Save',
   values: {value: old?.value},
   fields: v => [!old && [NAMES.map(([key, title]) => field(title + ' (* for the default)', key, v[key])), select('Quota', 'quota', v.quota, KINDS)],
-    field('Limit on each node', 'value', v.value, html`type="number" min="0.001" step="any" required`)],
+    (isRate({...old, ...v}) ? sizeField : field)('Limit on each node', 'value', v.value, 'required')],
   async preview(v) {
-    const quota = {...old, ...v, value: +v.value}
-    if (!whose(quota) || !(quota.value > 0)) return {}
-    return {facts: [['Limit on each node', limit(quota)]], command: command(quota, quota.value), run: () => post('quotas', quota).then(() => 'Saved the quota.')}
+    const quota = {...old, ...v}
+    if (!v.value) return {}
+    quota.value = isRate(quota) && isNaN(v.value) ? parseSize(v.value) : +v.value
+    if (!(quota.value > 0)) return {obstacle: 'The limit must be a number above 0. To lift a quota, delete it.'}
+    if (!whose(quota)) return {obstacle: 'Name a user, a client ID or an address.'}
+    const now = (await get('quotas')).quotas.find(q => label(q) === label(quota))
+    if (!old && now) return {obstacle: `This quota already exists, with a limit of ${limit(now)}. Edit it in the list.`}
+    if (old && !now) return {obstacle: 'This quota has been deleted.'}
+    return {identity: `limit ${now?.value}`, facts: [['Limit on each node', [now && `${limit(now)} → `, limit(quota)]]],
+      command: command(quota, quota.value), run: () => post('quotas', quota).then(() => 'Saved the quota.')}
   },
 })
 
 const deleteQuota = q => change({
-  title: `Delete quota: ${whose(q)} --${q.quota}`,
+  title: 'Delete quota: ' + label(q),
   verb: 'Delete',
   preview: async () => ({command: command(q, 'none'), run: () => post('quotas/delete', q).then(() => 'Deleted the quota.')}),
 })
 
 export function quotas() {
-  const answer = use('quotas'), label = q => `${whose(q)} --${q.quota}`
+  const answer = use('quotas')
   return listPage('quota', answer, answer.data?.quotas, ['User, client ID or address', q => NAMES.map(([key]) => textOf(q, key)).join(' ')],
     button('Create…', needsOnCluster('alter-configs', () => edit())), [
       ...NAMES.map(([key, title]) => [title, '', q => q[key] === '*' ? '* (default)' : textOf(q, key) || none('any'), key]),

@@ -1,5 +1,5 @@
 // Starts a rebalance, and shows and controls the reassignments, whoever has begun them.
-import {button, bytes, change, count, dot, field, get, html, many, note, paged, paging, post, rate, seconds, textOf, use, word} from './common.js'
+import {button, bytes, change, clusterConfig, count, dot, get, html, many, note, paged, paging, post, rate, seconds, sizeField, textOf, use, word} from './common.js'
 import {forecast} from './forecast.js'
 import {needsOnCluster} from './rights.js'
 
@@ -26,11 +26,13 @@ export const rebalance = () => change({
   title: 'Rebalance replicas across nodes',
   verb: 'Start',
   async preview() {
-    const [plan, status] = await Promise.all([get('rebalance'), get('status')]), {moves} = plan
-    const warning = [...plan.warnings ?? [], plan.left_out > 0 && `Skipped (moving or under-replicated): ${many(plan.left_out, 'partition')}.`]
+    const [plan, status, paused, exempt] = await Promise.all([get('rebalance'), get('status'), ...['moves.paused', 'copy.unthrottled.bytes'].map(clusterConfig)])
+    const {moves} = plan
+    const warning = [paused === 'true' && 'Moves are paused, so these will wait until you resume them.', ...plan.warnings ?? [], plan.left_out > 0 && `Skipped (moving or under-replicated): ${many(plan.left_out, 'partition')}.`]
       .filter(Boolean).join(' ')
     return {
-      facts: [['Moves', count(moves.length)], ['Bytes moved', `${bytes(plan.bytes)}, in about ${seconds(plan.seconds)}`], topicsOf(moves),
+      facts: [['Moves', count(moves.length)], ['Bytes moved', `${bytes(plan.bytes)}, in up to ${seconds(plan.seconds)}`],
+        exempt && moves.length && ['Not throttled', `The last ${bytes(+exempt)} of each copy, and so all of a smaller partition`], topicsOf(moves),
         moves.length && ['Reasons', [...new Set(moves.map(m => m.reason))].join(', ')],
         plan.unmet.length && ['Goals not met', plan.unmet.slice(0, NAMED_MAX).map(u => u.text).join(' ')],
         plan.unfinished && ['Afterwards', 'Rebalance again: further moves need the space that these free.']],
@@ -72,9 +74,9 @@ const throttle = () => change({
   title: 'Throttle copies',
   verb: 'Save',
   values: {limit: ''},
-  fields: v => field('Bytes per second for each node, such as 50M', 'limit', v.limit, html`placeholder="empty: lift the throttle"`),
+  fields: v => sizeField('Bytes per second for each node', 'limit', v.limit, html`placeholder="empty: lift the throttle"`),
   async preview({limit}) {
-    const configs = await get('configs'), present = configs.find(c => c.name === THROTTLE), changes = {[THROTTLE]: limit = limit.trim()}
+    const configs = await get('configs'), present = configs.find(c => c.name === THROTTLE), changes = {[THROTTLE]: limit}
     const ofNodes = configs.filter(c => c.source === 'cluster' && /^node\..*\.replication\.throttled\.rate$/.test(textOf(c, 'name')))
     ofNodes.forEach(c => { changes[c.name] = '' })
     const now = ['Now', rate(+present.effective) + (present.source === 'cluster' ? ', also for repairs' : ' by default, except for repairs')]

@@ -1,5 +1,5 @@
 // The records of a topic. The conditions stand in the address, so a search can be sent to somebody.
-import {NUMBER, TIME, bones, button, column, count, draw, empty, exactTime, field, go, html, keep, many, note, on, query, same, select, table,
+import {NUMBER, TIME, bones, button, changes, column, count, draw, empty, exactTime, field, go, html, keep, many, note, on, query, same, select, table,
   time, toggle, word, zone} from './common.js'
 import {FORMATS} from './decode.js'
 import {fieldColumns, wantsFields} from './fields.js'
@@ -95,10 +95,14 @@ function results(search, name, q, readOnly) {
   ${chosen && record(chosen, q, () => choose(null))}</div><div class="apart">${shown.length > 20 && goOn(search)}</div>`
 }
 
-export function records({id, name, q, readOnly}) {
+export function records({id, name, q, readOnly, newest}) {
   const given = CONDITIONS.filter(([key]) => q[key]).map(([key]) => [key, q[key]])
   const request = {...Object.fromEntries(given), ...q.avro_bytes && {avro_bytes: q.avro_bytes}, schema: true, uncommitted: !!q.uncommitted, oldest_first: !!q.oldest_first}, key = `${id} ${query({...q, record: null, sort: null, desc: null, key_format: null, value_format: null})} ${round}`
-  const search = keep('search ' + key, () => Object.assign(new Search(id, request, !!q.follow, wantsFields(q)), {hasConditions: given.length > 0}))
+  const showsNewest = !given.length && !q.oldest_first && !q.follow
+  const search = keep(`search ${key} ${showsNewest && changes.made}`,
+    () => Object.assign(new Search(id, request, !!q.follow, wantsFields(q)), {hasConditions: given.length > 0}))
+  search.newest ??= newest
+  const isOutdated = showsNewest && newest > Math.max(search.newest, search.rows[0]?.timestamp_ms ?? 0)
   const saving = search.exports && keep(`export ${key} ${search.exports}`, () => {
     const run = new Export(id, request)
     run.go()
@@ -107,5 +111,6 @@ export function records({id, name, q, readOnly}) {
   const hasHidden = search.progress?.warnings.some(text => text.includes('--uncommitted'))
   const hasGuessed = [search, saving].some(run => run?.progress?.warnings.some(text => text.includes('--avro-bytes')))
   return html`${form(q, {hasHidden, hasGuessed}, () => { search.exports = (search.exports ?? 0) + 1 })}<div>${saving && status(saving, 'exported')}</div>
+    ${note(isOutdated && html`Newer records have arrived. ${button('Show them', () => round++)}`, 'info')}
     ${status(search, 'found')}<div>${results(search, name, q, readOnly)}</div>${same(command(name, q))}`
 }

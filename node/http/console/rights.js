@@ -14,3 +14,5 @@ export function needs(operation, resource, name, run) {
   return !data || data.operations.includes(operation) ? run : {denied: `You need the permission "${operation}" on ${where}.`}
 }
 export const needsOnCluster = (operation, run) => needs(operation, 'cluster', '', run)
+// An empty list then does not mean that there is nothing.
+export const seesOnlySome = () => needsOnCluster('alter', null)?.denied

@@ -1,6 +1,6 @@
 // One topic: its tabs, and the changes to it.
-import {action, actions, bones, button, bytes, bytesOf, change, column, commas, configValue, count, dot, empty, erase, field, figure, get, head, hex, html,
-  loaded, many, none, note, paged, paging, perSecond, period, post, rate, same, sentences, sum, table, textOf, time, use, useActivity,
+import {actions, bones, button, bytes, bytesOf, change, clusterConfig, column, commas, configValue, count, dot, editActions, empty, erase, field, figure, get, head, hex, html,
+  loaded, many, none, note, paged, paging, perSecond, period, post, rate, same, seconds, sentences, sum, table, textOf, time, use, useActivity,
   useHistory, word, zone} from './common.js'
 import {deadLetters} from './dead.js'
 import {deletedTopics} from './deleted.js'
@@ -15,15 +15,32 @@ import {needs, useRights} from './rights.js'
 
 const figuresOf = async id => (await get('activity/topics?name=' + id)).topics[0] ?? Promise.reject(new Error('The topic does not exist'))
 
+function unfinished({lag, dead_letters: letters}) {
+  const parts = [lag && `lag ${count(lag)}`, letters && many(letters, 'open dead letter')].filter(Boolean)
+  return parts.length ? ` (${parts.join(', ')})` : ''
+}
+
+// A group does not read its dead-letter topic.
+async function openLetters(name) {
+  const [group] = name.startsWith('dlq.') ? (await get('activity/groups?name=' + name.slice('dlq.'.length))).groups : []
+  return group && ['Open dead letters', count(group.dead_letters)]
+}
+
+async function undeleteDeadline() {
+  const ms = await clusterConfig('deleted.topic.retention.ms')
+  return ms && ['Undelete', +ms ? `Possible for ${seconds(ms / 1000)}, unless the space is needed earlier` : 'Not possible']
+}
+
 async function readers(id) {
   const {groups, total, nodes_silent} = await get('activity/groups?limit=8&reads=' + id)
-  return ['Visible consumer groups', [...groups.map(g => textOf(g, 'name') + (g.lag ? ` (lag ${count(g.lag)})` : '')),
+  return ['Visible consumer groups', [...groups.map(g => textOf(g, 'name') + unfinished(g)),
     total > groups.length && `${total - groups.length} more`, nodes_silent && 'possibly others'].filter(Boolean).join(', ') || 'None']
 }
 
 const deleteTopic = ({id, name}) => erase('topic', name, 'topics/' + id, 'topic', async () => {
   const t = await figuresOf(id)
-  return {facts: [['Records', total(t, 'records', count)], ['Size', size(t)], ['Bytes in', total(t, 'bytes_per_s', rate)], await readers(id)]}
+  return {identity: t.id, facts: [['Records', total(t, 'records', count)], ['Size', size(t)], ['Bytes in', total(t, 'bytes_per_s', rate)],
+    await readers(id), await openLetters(name), await undeleteDeadline()]}
 }, '#/topics')
 
 // Records that arrive after the preview stay.
@@ -33,7 +50,8 @@ const purge = ({id, name}) => change({
   async preview() {
     const [starts, ends] = await Promise.all([offsetsAt(id, -2), offsetsAt(id, -1)])
     return {
-      facts: [['Records', count(sum(ends, n => n) - sum(starts, n => n))], await readers(id)],
+      identity: (await figuresOf(id)).id,
+      facts: [['Records', count(sum(ends, n => n) - sum(starts, n => n))], await readers(id), await openLetters(name)],
       confirm: name,
       command: `cairn topic delete-records ${word(name)} --all`,
       run: () => post(`topics/${id}/records/delete`, {before: ends.map((offset, partition) => ({partition, offset}))}).then(() => `Emptied "${name}".`),
@@ -65,10 +83,10 @@ export async function amount(id, {retention_ms, retention_bytes, tiered, by_time
   return `Up to ${many(records, 'record')} now${unanswered ? '; possibly more, because some leaders have not answered' : ''}`
 }
 
-const configure = ({id, name}, {key, value: now, source}) => change({
+const configure = ({id, name}, {key, value: now, source}, resets) => change({
   title: `Edit ${key} of "${name}"`,
   verb: 'Save',
-  values: {value: source === 'topic' ? now : ''},
+  values: {value: source === 'topic' && !resets ? now : ''},
   fields: v => field('Value', 'value', v.value, html`placeholder="default"`),
   async preview(v) {
     const value = v.value.trim()
@@ -110,7 +128,7 @@ function partitions({id, name}) {
     const state = nodes?.find(n => n.node === id)?.alive === false ? 'down' : p.in_sync?.length && !p.in_sync.includes(id) && 'lagging'
     return state ? html`<span class="down">${id} (${state})</span>` : id
   }
-  return html`${held(name, answer.data?.hold)}<div class="row">${period()}</div>
+  return html`<div class="row">${period()}</div>
     <div class="panel tiles apart">${figure('Bytes in', useHistory('topic=' + id), 'written_bytes_per_s', rate)}</div>
     ${loaded(answer, t => paged('Partitions', [
       ['Partition', '', p => html`<a href="#/topics/${id}?partition=${p.partition}">${name}/${p.partition}</a>`, 'partition'],
@@ -136,7 +154,7 @@ function settings(at) {
       column('Config', 'mono', 'key'),
       ['Value', 'mono', c => configValue(c.key, c.value)],
       ['Source', '', c => c.source === 'default' ? none(c.source) : c.source, 'source'],
-      actions(c => action('Edit', c.key, needs('alter-configs', 'topic', at.name, () => configure(at, c)))),
+      actions(c => editActions(c.key, c.source === 'topic', resets => needs('alter-configs', 'topic', at.name, () => configure(at, c, resets)))),
     ], [...configs].sort((a, b) => rank(a) - rank(b))) : empty('Configs are hidden', 'They require the ACL operation describe-configs.')}`)}
     ${same('cairn topic describe ' + word(at.name))}`
 }
@@ -166,9 +184,9 @@ export function topic(at) {
   const tabs = TABS.slice(unread ? 1 : 0), tabOf = name => tabs.find(([tab]) => tab === name)
   const [current, , content] = tabOf(at.tab) ?? tabOf('') ?? tabOf('partitions')
   return html`${head([at.name, tag(t)], answer, sentence, t && !readOnly && button('Produce…', needs('write', 'topic', at.name, () => produce(at))))}${note(readOnly && whyReadOnly(t), 'info')}
-    ${note(t && unread && 'The records are hidden. ' + unread.denied, 'info')}
+    ${note(t && unread && 'The records are hidden. ' + unread.denied, 'info')}<div>${t && held(at.name, use(`topics/${at.id}?limit=1`).data?.hold)}</div>
     <nav class="tabs" aria-label="Topic">${tabs.filter(([tab]) => tab !== 'schedule' || t?.is_schedule).map(([tab, title]) =>
     html`<a href="#/topics/${at.id}/${tab}" ${tab === current && html`aria-current="page"`}>${title}</a>`)}</nav>
     ${answer.data?.total === 0 ? [empty('Topic not found', 'To create it:', 'cairn topic create ' + word(at.name)), deletedTopics(name => name === at.name)]
-      : current || rights.data || rights.error ? content({...at, readOnly}) : [bones, same('cairn consume --topic ' + word(at.name))]}`
+      : current || rights.data || rights.error ? content({...at, readOnly, newest: t && (t.newest_ms ?? 0)}) : [bones, same('cairn consume --topic ' + word(at.name))]}`
 }

@@ -1,8 +1,8 @@
 // The list of topics.
-import {atLeast, button, bytes, change, chart, column, count, empty, field, filter, go, head, html, loaded, many, none, note, onPage, pager,
-  perSecond, post, query, rate, same, seconds, select, sentences, table, time, toggle, topicLink, unknown, use, useActivity, word, zone} from './common.js'
+import {atLeast, button, bytes, change, chart, column, count, durationField, empty, field, filter, go, head, html, loaded, many, none, note, onPage, pager,
+  parseDuration, parseSize, perSecond, post, query, rate, same, seconds, select, sentences, sizeField, table, time, toggle, topicLink, unknown, use, useActivity, word, zone} from './common.js'
 import {deletedTopics} from './deleted.js'
-import {needs, needsOnCluster} from './rights.js'
+import {needs, needsOnCluster, seesOnlySome} from './rights.js'
 
 export const retention = t => t.configs_hidden ? unknown : [t.compacted && 'compacted', t.retention_ms != null && seconds(t.retention_ms / 1000),
   t.retention_bytes != null && `${bytes(t.retention_bytes)} per partition`].filter(Boolean).join(', ') || 'unlimited'
@@ -13,19 +13,20 @@ export const size = t => (t.partial ?? t).remote_bytes ? [total(t, 'bytes', byte
 export const tag = t => [t?.is_schedule && 'schedule', t?.read_only && (t.mirror ? 'mirrored' : 'read-only')]
   .map(text => text && html` <small class="tag">${text}</small>`)
 
-const DEFAULT = html`type="number" placeholder="default"`, LIMIT = html`${DEFAULT} min="-1" step="any"`
-const scale = (text, unit) => text && String(+text === -1 ? -1 : Math.round(text * unit))
+const DEFAULT = html`placeholder="default"`
+const limit = (text, parse, bare) => text && String(text === '-1' ? -1 : parse(text, bare))
 
 const create = () => change({
   title: 'Create topic',
   verb: 'Create',
   values: {name: '', partitions: 6, replication: ''},
   fields: v => [field('Name', 'name', v.name), field('Partitions', 'partitions', v.partitions, html`type="number" min="1" required`),
-    field('Replication factor', 'replication', v.replication, html`${DEFAULT} min="1"`),
+    field('Replication factor', 'replication', v.replication, html`${DEFAULT} type="number" min="1"`),
     select('Cleanup policy', 'policy', v.policy, [['', 'default'], ['delete'], ['compact'], ['compact,delete']]),
-    v.policy !== 'compact' && [field('Retention in days (-1: unlimited)', 'days', v.days, LIMIT), field('Retention in GB per partition', 'gb', v.gb, LIMIT)]],
+    v.policy !== 'compact' && [durationField('Retention in days (-1: unlimited)', 'days', v.days, DEFAULT),
+      sizeField('Retention in GB per partition', 'gb', v.gb, DEFAULT)]],
   async preview({name, partitions, replication, policy, days, gb}) {
-    const limits = policy === 'compact' ? [] : [['retention.ms', scale(days, 864e5)], ['retention.bytes', scale(gb, 1e9)]]
+    const limits = policy === 'compact' ? [] : [['retention.ms', limit(days, parseDuration, 864e5)], ['retention.bytes', limit(gb, parseSize, 1e9)]]
     const configs = [['cleanup.policy', policy], ...limits].filter(([, value]) => value)
     const request = {name, partitions: +partitions, replication: +replication, configs: Object.fromEntries(configs)}
     if (!name) return {}
@@ -71,6 +72,7 @@ export function topics({q}) {
       toggle('Hide internal topics', q.hide_internal, () => go({hide_internal: q.hide_internal ? null : true, skip: null}))}</div></div>
     ${note(offline > 0 && html`Partitions of ${many(offline, 'topic')} have no reachable leader. See the <a href="#/">overview</a>.`, 'bad')}
     ${loaded(answer, data => data.total ? list(data) : q.find || data.hidden ? empty('No matching topics')
+      : seesOnlySome() ? empty('No visible topics', 'You see only the topics that you have a permission for.')
       : empty('No topics yet', 'Create one here, or with the CLI:', 'cairn topic create orders --partitions 6'))}
     ${deletedTopics(name => name.toLowerCase().includes(q.find?.toLowerCase() ?? ''))}${same('cairn topic list')}`
 }

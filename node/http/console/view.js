@@ -61,6 +61,7 @@ class Answer {
 }
 
 export const use = (path, every = EVERY_MS, body) => keep(path + JSON.stringify(body), () => new Answer(path, every, body))
+export const changes = {made: 0} // from this page. It is a part of the key of whatever does not ask again by itself.
 export const refresh = () => used.forEach(entry => entry.value.ask?.())
 export const isLoading = () => [...used.values()].some(({value, shown}) =>
   shown && (value instanceof Answer ? !value.data && !value.error : value.loading))
@@ -79,19 +80,42 @@ export const go = changes => { location.hash = linkWith(changes) }
 // It stays until the next click, so that nobody misses it.
 export const toast = text => { document.querySelector('.toast').textContent = text }
 
+// What was typed into a filter is applied before a click on the page acts, and Back returns to it. That redraws the page.
+function applyTyped(event) {
+  const control = event.target.closest('main :is(a[href^="#"], [data-click])')
+  const form = [...document.querySelectorAll('main [role=search] input')].find(input => input.value !== input.defaultValue)?.form
+  if (!control || !form?.checkValidity() || form.dataset.input) return false
+  const {href, hash, textContent} = control, keepsPage = hash?.startsWith(`#/${place().path}?`) // such a link includes the filter
+  if (!href && !form.contains(control)) return false
+  event.preventDefault()
+  form.requestSubmit()
+  const twin = (within, selector) => [...within.querySelectorAll(selector)].find(other => other.textContent === textContent)
+  if (href) location = keepsPage ? twin(document, 'main a')?.href ?? href : href
+  else actions[twin(form, '[data-click]')?.dataset.click]?.()
+  draw()
+  return true
+}
+
+// A focused field keeps its text when the page is redrawn, but it must follow Back and Forward.
+function navigate() {
+  const input = document.activeElement, before = input.defaultValue
+  draw()
+  if (input.defaultValue !== before) input.value = input.defaultValue
+}
+
 export function start(paint) {
   painter = paint
   for (const type of ['click', 'input', 'submit']) {
     document.addEventListener(type, event => {
       const element = event.target.closest(`[data-${type}]`), form = element?.closest('form')
       if (type === 'click') toast('')
-      if (!element) return
+      if (type === 'click' && applyTyped(event) || !element) return
       if (type === 'submit') event.preventDefault()
       actions[element.dataset[type]](form ? Object.fromEntries(new FormData(form)) : {})
       draw()
     })
   }
   document.addEventListener('visibilitychange', refresh)
-  addEventListener('hashchange', draw)
+  addEventListener('hashchange', navigate)
   draw()
 }

@@ -1,17 +1,23 @@
 // What the loss of a node or a rack would do.
-import {bytes, change, count, get, html, many, note, rate, seconds, select, word} from './common.js'
+import {bytes, change, clusterConfig, count, get, html, many, note, rate, seconds, select, word} from './common.js'
 import {forecast} from './forecast.js'
 
 const NAMED_MAX = 8
 
-const named = list => !list.length ? 'None' : `${many(list.length, 'partition')}: ` +
-  list.slice(0, NAMED_MAX).map(p => `${p.topic}/${p.partition}`).join(' ') + (list.length > NAMED_MAX ? ' …' : '')
+// By topic, and the internal ones last.
+function named(partitions) {
+  const topics = [...Map.groupBy(partitions, p => p.topic)].sort(([a], [b]) => a.startsWith('__') - b.startsWith('__'))
+  return !topics.length ? 'None' : `${many(partitions.length, 'partition')}: ` +
+    topics.slice(0, NAMED_MAX).map(([topic, all]) => all.length > 1 ? `${topic} (${count(all.length)})` : `${topic}/${all[0].partition}`).join(', ') +
+    (topics.length > NAMED_MAX ? ` and ${many(topics.length - NAMED_MAX, 'more topic')}` : '')
+}
 
-function factsOf({offline_partitions, no_spare_partitions, metadata_quorum, healing, busiest}) {
+function factsOf({offline_partitions, no_spare_partitions, metadata_quorum, healing, busiest}, afterMs) {
   return [['Offline', named(offline_partitions)], ['Without a spare replica', named(no_spare_partitions)],
     !metadata_quorum && ['Metadata', 'The metadata group loses its quorum, so nothing is healed.'],
     healing.copies && ['Healing copies', `${many(healing.copies, 'replica')} with ${bytes(healing.bytes)}, in about ${seconds(healing.seconds)}`],
-    healing.copies && healing.waits && ['Healing begins', `After you decommission the nodes: ${healing.waits}.`],
+    healing.copies && ['Healing begins', healing.waits ? `After you decommission the nodes: ${healing.waits}.`
+      : `After ${afterMs ? seconds(afterMs / 1000) : 'a wait'} (heal.after.ms)`],
     healing.replicas_without_node && ['No node to heal to', many(healing.replicas_without_node, 'replica')],
     healing.replicas_without_room && ['No room', `${bytes(healing.missing_bytes)} are missing for ${count(healing.replicas_without_room)} of the replicas.`],
     healing.replicas_without_room_max > healing.replicas_without_room &&
@@ -30,7 +36,7 @@ export function whatIf(nodes) {
     async preview({lost}) {
       const [, kind, name] = lost.match(/^(\w+) (.*)$/s)
       const [{losses: [loss], warnings}, status] = await Promise.all([get(`what-if?${kind}s=${encodeURIComponent(name)}`), get('status')])
-      return {facts: factsOf(loss), picture: forecast(loss.nodes.filter(n => n.fill_percent), status), warning: warnings.join(' '),
+      return {facts: factsOf(loss, await clusterConfig('heal.after.ms')), picture: forecast(loss.nodes.filter(n => n.fill_percent), status), warning: warnings.join(' '),
         command: `cairn cluster what-if --${kind} ${word(name)}`}
     },
   })
