@@ -378,10 +378,8 @@ static bool has_grown(void *data)
     return core_last(group_core(log->group)) > log->last;
 }
 
-static void make_five_dead_letters(struct uuid *dead)
+static void write_five_records_that_will_die(struct uuid *dead)
 {
-    struct member member;
-
     assert_int_equal(door_create_topic(&d, "dlq.g", 1, 3, dead), 0);
     set_topic_config("dlq.g", "errors.deadletterqueue.group.enable", "true");
     set_config("group.g.errors.deadletterqueue.topic.name", "dlq.g");
@@ -389,6 +387,36 @@ static void make_five_dead_letters(struct uuid *dead)
     set_config("group.g.share.record.lock.duration.ms", "500");
     assert_int_equal(count_delivered("g", 0), 0);
     write_records(&topic, 0, 5);
+}
+
+static bool has_records(void *id)
+{
+    return partition_fsm_high_watermark(leader_partition(id)->fsm) > 0;
+}
+
+/* If the group got another dead-letter topic now, nothing would open the queue later. */
+static void the_first_dead_letter_arrives_in_the_queue_that_counts_it(void **state)
+{
+    struct member member;
+    struct uuid dead;
+
+    write_five_records_that_will_die(&dead);
+    for (int i = 0; !has_records(&dead); i++) {
+        assert_true(i < 20);
+        member_open(&member, "g", 0);
+        (void)member_poll(&member);
+        if (door_until(&d, has_records, &dead, 2000)) {
+            assert_non_null(queues_find(partition_fsm_queues(leader_partition(&dead)->fsm), "g", QUEUE_DEAD));
+        }
+        member_close(&member);
+    }
+}
+
+static void make_five_dead_letters(struct uuid *dead)
+{
+    struct member member;
+
+    write_five_records_that_will_die(dead);
     for (int i = 0; i < 20 && count_letters() < 5; i++) {
         member_open(&member, "g", 0);
         (void)member_poll(&member);
@@ -548,6 +576,7 @@ int main(void)
         TEST(a_redrive_whose_answer_is_dropped_has_an_unknown_outcome),
         TEST(dead_letters_and_retries_get_the_compression_of_their_topics),
         TEST(a_limited_discard_is_not_repeated_after_a_lost_response),
+        TEST(the_first_dead_letter_arrives_in_the_queue_that_counts_it),
         TEST(only_partitions_whose_rules_change_are_woken),
         TEST(switching_retries_on_makes_a_group_read_committed),
         TEST(configs_that_could_have_no_effect_are_refused),

@@ -18,6 +18,7 @@
 #include "proto/record/record_builder.h"
 #include "proto/record/record_iter.h"
 #include "proto/record/record_marker.h"
+#include "raft/group/internal.h"
 #include "raft/group/snapshot/extract.h"
 #include "raft/wal/wal_internal.h"
 #include "tests/sim/oracle/oracle.h"
@@ -257,10 +258,8 @@ static void write_large_values(uint32_t begin, uint32_t end)
     }
 }
 
-static void a_partition_of_70_percent_is_compacted_and_copied_to_a_full_follower(void **state)
+static void leave_follower_behind_in_partition_of_70_percent(void)
 {
-    struct group_host_stats stats;
-
     set_config("log.cleaner.min.compaction.lag.ms", "0");
     d.log_max_bytes = ROOM_BYTES + d.log_reserve_bytes;
     d.snapshots.segment_bytes = ROOM_BYTES / 32;
@@ -275,9 +274,76 @@ static void a_partition_of_70_percent_is_compacted_and_copied_to_a_full_follower
     door_run(&d, 3000);
     write_large_values(KEYS / 2, KEYS);
     door_start(&d, SURVIVOR);
+}
+
+static uint64_t merged_segments(void)
+{
+    struct group_host_stats stats = {0};
+
+    if (replica_on(SURVIVOR) != NULL) {
+        group_host_stats(shard_host(replica_on(SURVIVOR)->replica.shard), &stats);
+    }
+    return stats.merge_heads;
+}
+
+/* Once the merge is under way, this keeps the follower's log so full that other extracts would have no room. */
+static bool merges_without_share_of_extracts(void *unused)
+{
+    if (merged_segments() == 0) {
+        return false;
+    }
+    assert_true(install_merges(replica_on(SURVIVOR)->replica.group)); /* or a segment was given up */
+    struct wal *wal = shard_wal(replica_on(SURVIVOR)->replica.shard);
+    wal->params.budget->max_bytes = 2 * d.log_max_bytes;
+    while (wal_accepts_in_reserve(wal, WAL_SHARE_EXTRACT) == 0) {
+        wal->params.budget->max_bytes -= 16 << 10;
+    }
+    return merged_segments() >= 5;
+}
+
+static void a_merge_goes_on_when_commands_have_used_up_the_share_of_extracts(void **state)
+{
+    leave_follower_behind_in_partition_of_70_percent();
+    assert_true(door_until(&d, merges_without_share_of_extracts, NULL, 10000));
+    shard_wal(replica_on(SURVIVOR)->replica.shard)->params.budget->max_bytes = d.log_max_bytes;
     assert_true(door_until(&d, all_have_everything, NULL, LIMIT_MS));
-    group_host_stats(shard_host(replica_on(SURVIVOR)->replica.shard), &stats);
-    assert_true(stats.merge_heads > 0);
+}
+
+/* The reserve's share would admit these entries, but other programs have filled the disk. */
+static void add_more_than_disk_takes(struct env *env, void *error)
+{
+    enum { BYTES = 100000, ENTRIES = 400 };
+    static struct entry large = {.kind = ENTRY_BATCH, .length = BYTES};
+    struct entry *entries[ENTRIES];
+    struct group *g = replica_on(SURVIVOR)->replica.group;
+    uint64_t ticket;
+
+    for (size_t i = 0; i < ENTRIES; i++) {
+        entries[i] = &large;
+    }
+    assert_int_equal(group_extract_begin(g, &ticket), 0);
+    assert_true(group_extract_has_room(g));
+    *(int *)error = group_extract_add(g, ticket, entries, ENTRIES);
+    group_extract_cancel(g, ticket);
+}
+
+static void a_step_of_an_extract_is_refused_if_the_disk_cannot_take_it(void **state)
+{
+    struct sim_node *machine = d.nodes[SURVIVOR - 1].machine;
+    int error = 0;
+
+    write_keys(KEYS);
+    sim_node_set_disk_size(machine, sim_node_disk_used(machine) + (20 << 20));
+    door_run(&d, 3000);
+    assert_true(sim_node_call(machine, add_more_than_disk_takes, &error));
+    assert_int_equal(error, ERR_NO_SPACE);
+}
+
+static void a_partition_of_70_percent_is_compacted_and_copied_to_a_full_follower(void **state)
+{
+    leave_follower_behind_in_partition_of_70_percent();
+    assert_true(door_until(&d, all_have_everything, NULL, LIMIT_MS));
+    assert_true(merged_segments() > 0);
 
     door_kill(&d, 1);
     door_kill(&d, 2);
@@ -446,6 +512,10 @@ int main(void)
                                         setup_compacted, teardown),
         cmocka_unit_test_setup_teardown(aborts_that_are_too_many_for_the_head_are_recovered_from_their_markers,
                                         setup_compacted, teardown),
+        cmocka_unit_test_setup_teardown(a_merge_goes_on_when_commands_have_used_up_the_share_of_extracts,
+                                        setup_compacted, teardown),
+        cmocka_unit_test_setup_teardown(a_step_of_an_extract_is_refused_if_the_disk_cannot_take_it, setup_compacted,
+                                        teardown),
         cmocka_unit_test(skipping_ends_open_transactions_without_an_abort),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

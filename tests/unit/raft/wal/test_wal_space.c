@@ -275,6 +275,120 @@ static void producers_do_not_wait_long_for_a_slow_cleaner_that_frees_little(void
     fx_free(&fx);
 }
 
+static void producers_that_have_waited_in_vain_do_not_wait_again_at_once(void **state)
+{
+    struct fx fx;
+
+    open_with_thinly_spread_dead_entries(&fx, 100);
+    wal_set_full(fx.wal, true);
+    sim_node_disk_knobs(fx.node)->call_ns = 500 * SIM_MS;
+    for (int is_behind = 0; is_behind <= 1; is_behind++) {
+        for (unsigned ms = 0; wal_cleaner_is_behind(fx.wal) == is_behind; ms += 10) {
+            assert_true(ms < 30000);
+            sim_world_run_for(fx.world, 10 * SIM_MS);
+        }
+    }
+    /* For a moment there is room, as when a file has been recycled. */
+    fx.wal->params.size_max_bytes *= 2;
+    sim_world_run_for(fx.world, 2 * SIM_S);
+    fx.wal->params.size_max_bytes /= 2;
+    for (unsigned ms = 0; ms < WAL_LAST_ROOM_WAIT_MS / 2; ms += 10) {
+        sim_world_run_for(fx.world, 10 * SIM_MS);
+        assert_false(wal_cleaner_is_behind(fx.wal));
+    }
+    sim_node_disk_knobs(fx.node)->call_ns = 0;
+    fx_free(&fx);
+}
+
+/* Small entries fill the gaps that the large ones leave. The cleaner copies group by group, so its files keep the gaps. */
+static void a_full_log_stops_copying_files_that_are_fuller_than_their_copies(void **state)
+{
+    enum { FILES = 60 };
+    struct wal_space space;
+    struct fx fx;
+
+    fx_init(&fx, 42);
+    fx.params.file_size_bytes = 1U << 20;
+    fx.params.reserve_bytes = 32U << 20;
+    fx_open(&fx);
+    fx_create(&fx, 1, 11, true);
+    fx_create(&fx, 2, 12, true);
+    fx_create(&fx, NOISE, 1, true);
+    uint32_t percent_bytes = (uint32_t)(fx.params.file_size_bytes / 100);
+    for (uint64_t i = 0; i < FILES; i++) {
+        fx_append(&fx, 1, 1 + i, 1, 1, 60 * percent_bytes);
+        fx_append(&fx, 2, 1 + i, 1, 1, 26 * percent_bytes);
+        fx_append(&fx, NOISE, 1 + i, 1, 1, 7 * percent_bytes);
+    }
+    fx_trim(&fx, NOISE, FILES + 1);
+    fx_settle(&fx);
+    wal_space(fx.wal, &space);
+    uint64_t before_bytes = space.used_bytes;
+    fx.params.size_max_bytes = fx.params.reserve_bytes + (before_bytes / 90 * 100);
+    fx_reopen(&fx);
+    wal_make_room(fx.wal, 0);
+    sim_world_run_for(fx.world, 60 * SIM_S);
+    assert_in_range(fx_stats(&fx).bytes_carried, 1, before_bytes / 3);
+    fx_free(&fx);
+}
+
+static void the_cleaner_begins_no_copy_that_the_disk_cannot_take(void **state)
+{
+    enum { TURNS = 40, BYTES = 20000 };
+    struct fx fx;
+
+    fx_init(&fx, 39);
+    fx_open(&fx);
+    fx_create(&fx, NOISE, 1, true);
+    fx_create(&fx, 1, 11, true);
+    for (uint64_t i = 1; i <= TURNS; i++) {
+        fx_append(&fx, 1, i, 1, 1, 2 * BYTES);
+        fx_append(&fx, NOISE, i, 1, 1, BYTES);
+    }
+    fx_settle(&fx);
+    sim_node_set_disk_size(fx.node, 1);
+    fx_settle(&fx);
+    for (uint64_t i = TURNS + 1; wal_fits_on_disk(fx.wal, 3 * BYTES); i++) {
+        fx_append(&fx, 1, i, 1, 1, BYTES / 2);
+    }
+    fx_trim(&fx, NOISE, TURNS + 1);
+    fx_settle(&fx);
+    assert_false(fx.wal->stalled);
+    fx_hard_state(&fx, 1, 3, 1);
+    fx_free(&fx);
+}
+
+/* The node's check for a disk that hangs goes by wal_flush_ms(). */
+static void a_wait_for_the_next_file_counts_as_a_slow_flush(void **state)
+{
+    enum { WRITES = 40 };
+    struct fx_write *writes[WRITES];
+    unsigned waited_ms = 0;
+    unsigned longest_ms = 0;
+    struct fx fx;
+
+    fx_init(&fx, 36);
+    fx_open(&fx);
+    fx_create(&fx, 1, 11, true);
+    fx_settle(&fx);
+    sim_node_disk_knobs(fx.node)->call_ns = 50 * SIM_MS;
+    for (uint64_t i = 0; i < WRITES; i++) {
+        writes[i] = fx_append_start(&fx, 1, 1 + i, 1, 1, (uint32_t)(fx.params.file_size_bytes / 3));
+    }
+    for (unsigned ms = 0; !writes[WRITES - 1]->done; ms++) {
+        assert_true(ms < 60000);
+        sim_world_run_for(fx.world, SIM_MS);
+        waited_ms = fx.wal->stalled && fx.wal->preparing ? waited_ms + 1 : 0;
+        longest_ms = MAX(longest_ms, waited_ms);
+        assert_true(wal_flush_ms(fx.wal) >= waited_ms / 4);
+    }
+    assert_true(longest_ms >= 20);
+    for (size_t i = 0; i < WRITES; i++) {
+        fx_write_free(writes[i]);
+    }
+    fx_free(&fx);
+}
+
 /* In a log of few files, the end of the current file or the next tick would be too late. */
 static void the_cleaner_begins_as_soon_as_the_log_is_nearly_full(void **state)
 {
@@ -1021,6 +1135,10 @@ int main(void)
         cmocka_unit_test(producers_wait_while_the_copies_of_the_cleaner_exceed_the_limit),
         cmocka_unit_test(a_full_log_frees_thinly_spread_dead_entries),
         cmocka_unit_test(producers_do_not_wait_long_for_a_slow_cleaner_that_frees_little),
+        cmocka_unit_test(producers_that_have_waited_in_vain_do_not_wait_again_at_once),
+        cmocka_unit_test(a_full_log_stops_copying_files_that_are_fuller_than_their_copies),
+        cmocka_unit_test(the_cleaner_begins_no_copy_that_the_disk_cannot_take),
+        cmocka_unit_test(a_wait_for_the_next_file_counts_as_a_slow_flush),
         cmocka_unit_test(the_cleaner_begins_as_soon_as_the_log_is_nearly_full),
         cmocka_unit_test(a_file_grows_for_a_larger_entry_and_is_counted),
         cmocka_unit_test(replaced_entries_do_not_come_back_when_their_replacement_moves),
