@@ -77,6 +77,9 @@ struct entry *partition_fsm_queue_entry(Cairn__Command__QueueCommand *command)
             c.version = 9;
         }
     }
+    if (command->n_reservations > 0) {
+        c.version = 11;
+    }
     c.kind_case = CAIRN__COMMAND__PARTITION_COMMAND__KIND_QUEUE;
     c.queue = command;
     return partition_command_entry(&c);

@@ -22,7 +22,7 @@ struct aborted_transaction;
 
 #define PARTITION_PRODUCER_BATCHES 5 /* remembered per producer (KIP-98; clients keep at most 5 in flight) */
 #define PARTITION_PRODUCER_EXPIRY_MS (24LL * 3600 * 1000) /* the default of producer.id.expiration.ms */
-#define PARTITION_COMMAND_VERSION 10                      /* newest command version that this program knows */
+#define PARTITION_COMMAND_VERSION 11                      /* newest command version that this program knows */
 /* per partition; beyond it, the producer that was silent longest is forgotten */
 #define PARTITION_PRODUCERS_MAX 100000u
 

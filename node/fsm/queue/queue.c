@@ -22,6 +22,7 @@ void queue_free(struct queue *q)
         free(q->items[i].reason);
     }
     free(q->items);
+    free(q->reservations);
     free(q);
 }
 
@@ -72,6 +73,17 @@ uint32_t queue_unfinished(const struct queue *q)
 int64_t queue_start(const struct queue *q)
 {
     return q->first < q->n ? q->items[q->first].offset : q->next;
+}
+
+uint32_t queue_find_reservation(const struct queue *q, const struct queue_reservation *r)
+{
+    for (uint32_t i = 0; i < q->n_reservations; i++) {
+        const struct queue_reservation *known = &q->reservations[i];
+        if (known->offset == r->offset && known->source == r->source && known->epoch == r->epoch) {
+            return i;
+        }
+    }
+    return q->n_reservations;
 }
 
 /* ---- the arrays -------------------------------------------------------------------------------------------------- */
@@ -262,6 +274,25 @@ static void end_move(struct queue *q, int64_t time_ms)
     }
 }
 
+static int apply_reservation(struct queue *q, const Cairn__Command__QueueReservation *m)
+{
+    const struct queue_reservation r = {.key = m->key, .source = m->source, .epoch = m->epoch, .offset = m->offset};
+    uint32_t i = queue_find_reservation(q, &r);
+
+    if (m->ends && i < q->n_reservations) {
+        q->n_reservations--;
+        memmove(&q->reservations[i], &q->reservations[i + 1], (q->n_reservations - i) * sizeof r);
+    } else if (!m->ends && i == q->n_reservations && i < QUEUE_RESERVATIONS_MAX) {
+        struct queue_reservation *grown = realloc(q->reservations, (i + 1) * sizeof r);
+        if (grown == NULL) {
+            return ERR_NOMEM;
+        }
+        q->reservations = grown;
+        q->reservations[q->n_reservations++] = r;
+    }
+    return 0;
+}
+
 int queue_apply(struct queue *q, const Cairn__Command__QueueCommand *c, int64_t time_ms)
 {
     int64_t next = c->next > q->next ? c->next : q->next;
@@ -276,6 +307,9 @@ int queue_apply(struct queue *q, const Cairn__Command__QueueCommand *c, int64_t 
         }
         rv = apply_run(q, at + run->skip, run, c->base_ms);
         at += run->skip + run->more + 1;
+    }
+    for (size_t i = 0; rv == 0 && i < c->n_reservations; i++) {
+        rv = apply_reservation(q, c->reservations[i]);
     }
     q->next = next;
     q->lost += c->lost;

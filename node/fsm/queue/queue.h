@@ -13,6 +13,8 @@
 #define QUEUES_MAX 256u          /* share groups in a partition */
 #define QUEUE_RETRY_SUFFIX ".retry"
 #define QUEUE_FAILED_SUFFIX ".failed"
+#define QUEUE_RESERVATIONS_MAX 1024u
+#define QUEUE_KEY_ALL 1 /* in place of a key's hash: it stands for every record of the partition */
 #define QUEUE_REMEMBERED_MAX 100000u
 #define QUEUE_REMEMBERED_MS (7LL * 24 * 3600 * 1000)
 
@@ -59,6 +61,7 @@ struct queue_item {
     uint16_t inherited_s;
     /* not replicated */
     bool begun;        /* the holder may be working on it, so the loss of the lock costs an attempt */
+    bool has_reserved; /* in GROUP.retry: its original partition has reserved its key, and no member works on that */
     uint32_t follower; /* index of the next record of its key; 0: none */
     union {
         uint32_t holder;     /* of the lock; 0: an earlier leader gave it, and the member has not renewed it here */
@@ -68,6 +71,14 @@ struct queue_item {
         uint64_t until_ms;    /* when the lock or the delay ends, by the leader's monotonic clock */
         uint64_t record_hash; /* of a dead letter; 0: this leader has not read it */
     };
+};
+
+/* No record of @key is handed out until a redriven letter is finished (node/shard/queue/queue_reserve.c). */
+struct queue_reservation {
+    uint64_t key;
+    uint64_t source; /* the letter's partition of GROUP.retry, as a Raft group */
+    uint64_t epoch;  /* of the queue there */
+    int64_t offset;
 };
 
 struct queue {
@@ -99,6 +110,8 @@ struct queue {
     uint32_t capacity;
     uint32_t first; /* no unfinished item is before it */
     uint32_t counts[QUEUE_STATES];
+    struct queue_reservation *reservations; /* oldest first */
+    uint32_t n_reservations;
     struct queue_desk *desk; /* the leader's; the state machine never looks at it */
 };
 
@@ -118,6 +131,8 @@ void queue_set_all(struct queue *q, enum queue_state from, enum queue_state to);
 uint32_t queue_unfinished(const struct queue *q);
 int64_t queue_start(const struct queue *q); /* all records before it are finished */
 int64_t queue_began_ms(const struct queue *q); /* entry time at which the group began to read the partition */
+/* The index of the one for the same letter as @r, or q->n_reservations. */
+uint32_t queue_find_reservation(const struct queue *q, const struct queue_reservation *r);
 /* For queues.c. Errors: ERR_MALFORMED, ERR_NOMEM. */
 int queue_apply(struct queue *q, const Cairn__Command__QueueCommand *c, int64_t time_ms) MUST_USE;
 
@@ -168,6 +183,7 @@ void queue_change_close(struct queue_change *c);
 void queue_change_add(struct queue_change *c, const struct queue_item *item, enum queue_state state);
 /* The same for a record of which only the state changes. */
 void queue_change_mark(struct queue_change *c, int64_t offset, enum queue_state state);
+void queue_change_reserve(struct queue_change *c, const struct queue_reservation *r, bool ends);
 /* The command was proposed: its open items are QUEUE_CHANGING, unless it only locks them. */
 void queue_change_proposed(const struct queue_change *c, struct queue *q);
 

@@ -18,6 +18,10 @@ void queue_change_close(struct queue_change *c)
         free(c->command.runs[i]);
     }
     free(c->command.runs);
+    for (size_t i = 0; i < c->command.n_reservations; i++) {
+        free(c->command.reservations[i]);
+    }
+    free((void *)c->command.reservations);
 }
 
 static bool continues(const Cairn__Command__QueueRun *a, const Cairn__Command__QueueRun *b)
@@ -80,6 +84,30 @@ void queue_change_add(struct queue_change *c, const struct queue_item *item, enu
 void queue_change_mark(struct queue_change *c, int64_t offset, enum queue_state state)
 {
     queue_change_add(c, &(struct queue_item){.offset = offset}, state);
+}
+
+void queue_change_reserve(struct queue_change *c, const struct queue_reservation *r, bool ends)
+{
+    Cairn__Command__QueueCommand *m = &c->command;
+    void *grown = realloc((void *)m->reservations, (m->n_reservations + 1) * sizeof *m->reservations);
+
+    if (grown == NULL) {
+        c->failed = true;
+        return;
+    }
+    m->reservations = (Cairn__Command__QueueReservation **)grown;
+    Cairn__Command__QueueReservation *added = malloc(sizeof *added);
+    if (added == NULL) {
+        c->failed = true;
+        return;
+    }
+    cairn__command__queue_reservation__init(added);
+    added->key = r->key;
+    added->source = r->source;
+    added->epoch = r->epoch;
+    added->offset = r->offset;
+    added->ends = ends;
+    m->reservations[m->n_reservations++] = added;
 }
 
 void queue_change_proposed(const struct queue_change *c, struct queue *q)

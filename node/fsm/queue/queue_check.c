@@ -81,6 +81,12 @@ static const char *check_queue(const struct queues *set, const struct queue *q, 
     if (q->desk == NULL && q->counts[QUEUE_LOCKED] + q->counts[QUEUE_CHANGING] > 0) {
         return "a replica that does not serve a queue holds some of its records";
     }
+    /* One end would leave the other, and block its key. */
+    for (uint32_t i = 0; i < q->n_reservations; i++) {
+        if (queue_find_reservation(q, &q->reservations[i]) != i) {
+            return "a redriven letter has reserved its key twice";
+        }
+    }
     for (const struct queue *other = queues_after(set, q); other != NULL; other = queues_after(set, other)) {
         /* Commands name a queue by group and kind, and the leader's requests name it by epoch. */
         if (other->epoch == q->epoch || (other->kind == q->kind && strcmp(other->group, q->group) == 0)) {

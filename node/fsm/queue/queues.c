@@ -242,6 +242,9 @@ static uint32_t digest_queue(const struct queue *q, uint32_t crc)
     crc = q->began_ms == 0 ? crc : crc32c(crc, &q->began_ms, sizeof q->began_ms);
     crc = q->rejected == 0 ? crc : crc32c(crc, &q->rejected, sizeof q->rejected);
     crc = (counts[0] | counts[1] | counts[2]) == 0 ? crc : crc32c(crc, counts, sizeof counts);
+    if (q->n_reservations > 0) {
+        crc = crc32c(crc, q->reservations, q->n_reservations * sizeof *q->reservations);
+    }
     crc = q->imported ? ~crc : crc;
     crc = q->external ? crc + 1 : crc;
     return crc32c(crc, words, sizeof words);
@@ -296,6 +299,9 @@ static int put_items(const struct queue *q, struct snapshot *s)
         c.command.rejected = q->rejected;
         c.command.target = q->target;
         c.command.buries = q->buries;
+        for (uint32_t i = 0; i < q->n_reservations; i++) {
+            queue_change_reserve(&c, &q->reservations[i], false);
+        }
     }
     for (uint32_t i = s->i; i < end; i++) {
         if (q->states[i] != QUEUE_DONE && !(q->items[i].delay_ms > 0 && MUTANT(SNAPSHOT_WITHOUT_WAITING))) {

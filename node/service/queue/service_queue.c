@@ -315,7 +315,8 @@ static int publish_rules(struct service *s)
     for (uint32_t i = 0; i < service_shards(s); i++) {
         ops[i] = (struct queue_configure){.op.run = queue_configure_run,
                                           .book = book,
-                                          .carrier = {start_move, queue_look_up_start, queue_find_resume, s}};
+                                          .carrier = {start_move, queue_look_up_start, queue_find_resume,
+                                                      queue_send_exchange, s}};
         task_on_shard_at(t, i, &ops[i].op, NULL);
     }
     task_when_idle(t, task_finish);

@@ -38,5 +38,6 @@ bool queue_may_have_had_name(const struct service *s, const struct metadata_topi
 void share_sessions_free(struct service *s);
 void queue_look_up_start(void *service, struct queue_lookup *lookup); /* for struct queue_carrier */
 void queue_find_resume(void *service, struct queue_resume *resume);   /* likewise */
+void queue_send_exchange(void *service, struct queue_exchange *exchange); /* likewise */
 
 #endif

@@ -191,7 +191,7 @@ int desk_write(struct queue_desk *d, struct queue_change *change, enum queue_job
 
     assert(d->queue->desk == d);
     if (change->failed || c->n_runs > 0 || c->next > d->queue->next || c->target != 0 || c->moved != 0 ||
-        c->acknowledged_lost > 0 || c->acknowledged_dropped > 0) {
+        c->acknowledged_lost > 0 || c->acknowledged_dropped > 0 || c->n_reservations > 0) {
         rv = propose(d->office, change->failed ? NULL : partition_fsm_queue_entry(c),
                      (struct write){.op = op, .epoch = d->queue->epoch, .job = job});
         rv = rv == 0 ? QUEUE_PROPOSED : rv;
@@ -421,6 +421,15 @@ static int serve(struct queue_office *o, struct queue_op *op)
         return q == NULL ? reshape(o, op, QUEUE_DEAD, 0) : queue_letters(q->desk, op);
     case QUEUE_RESUMED:
         return q == NULL ? 0 : queue_resumed(q->desk, op);
+    case QUEUE_RESERVE:
+        return queue_reserve(q, op);
+    case QUEUE_FINISHED:
+        return queue_tell_finished(q, op);
+    case QUEUE_EXCHANGED:
+        if (q != NULL) {
+            queue_exchanged(q->desk, op);
+        }
+        return 0;
     case QUEUE_COUNT:
         return queue_count(o, op);
     case QUEUE_MATCH:

@@ -47,7 +47,7 @@ struct queue_office {
 };
 
 /* A queue has one command of each job under way at a time, except for JOB_ANY. */
-enum queue_job { JOB_ANY, JOB_ADMIT, JOB_MOVE, JOB_TRIM, JOBS };
+enum queue_job { JOB_ANY, JOB_ADMIT, JOB_MOVE, JOB_TRIM, JOB_RESERVE, JOBS };
 
 /* One for each queue. */
 struct queue_desk {
@@ -68,6 +68,7 @@ struct queue_desk {
     int64_t sighted_end; /* the reports before this offset had arrived ... */
     int64_t sighted_ms;  /* ... at this wall time */
     uint64_t age_locks_ms; /* when inherited locks are next counted as a second older; 0: there are none */
+    uint64_t poll_ms;      /* when the letters that have reserved keys are next asked for */
     struct queue_origin {
         char topic[QUEUE_NAME_SIZE];
         int64_t failures; /* see TopicFailures in queue.proto */
@@ -195,11 +196,23 @@ bool queue_read_time(struct queue_office *o, int64_t time_ms, int64_t *offset) M
 void queue_reads_tidy(struct queue_office *o, bool all);
 void queue_reads_free(struct list *reads);
 
+/* ---- queue_reserve.c */
+
+/* Whether item @i, which is ready and has @record, must wait for another partition. It is then delayed for a moment,
+ * and may be added to @exchanges, which the caller passes to queue_send_exchanges(). */
+bool queue_waits_for_key(struct queue_desk *d, uint32_t i, const struct record *record, struct list *exchanges);
+void queue_send_exchanges(struct queue_desk *d, struct list *exchanges);
+void queue_poll_reservations(struct queue_desk *d);
+int queue_reserve(struct queue *q, struct queue_op *op) MUST_USE;             /* @q may be NULL */
+int queue_tell_finished(const struct queue *q, struct queue_op *op) MUST_USE; /* likewise */
+void queue_exchanged(struct queue_desk *d, const struct queue_op *op);
+
 /* ---- the steps, by the names of their files */
 
 void queue_tend(struct queue_desk *d); /* locks, delays, and records that retention has removed */
 bool queue_locks_keep_expiring(const struct queue_desk *d, uint64_t now_ms);
 void queue_admit(struct queue_desk *d);
+uint64_t queue_key_hash(const struct queue *q, const uint8_t *key, size_t size);
 bool queue_can_admit(const struct queue_desk *d);
 int64_t queue_readable_end(const struct queue_desk *d); /* the last stable offset, or the high watermark */
 void queue_time(struct queue_desk *d, uint32_t i, enum queue_state state, uint64_t ms); /* lock or delay an item */

@@ -34,8 +34,11 @@ enum queue_verb {
     QUEUE_RETIRE,        /* the group is about to be deleted, and has read its retry topic up to ask->offset */
     QUEUE_MATCH,   /* look for the records of ask->match in the queue ask->kind; answers with match */
     QUEUE_AWAITED, /* to partition 0: the topic was created while the share group waited for it (queue_start.c) */
+    QUEUE_RESERVE, /* reserve the keys of ask->retries; answers with the retry_offsets that may begin */
+    QUEUE_FINISHED, /* to GROUP.retry: answers with the retry_offsets of ask->retries that are finished */
     QUEUE_OPEN,    /* the share group begins at ask->offset, unless it has begun */
     QUEUE_RESUMED, /* @resume has its answer */
+    QUEUE_EXCHANGED, /* a struct queue_exchange has its answer: @ask is the request, with the answer's offsets */
     QUEUE_TAKE,    /* lock records. Errors: ERR_TOO_MANY_QUEUES */
     QUEUE_ACK,     /* Errors: ERR_INVALID, ERR_RECORD_NOT_HELD */
     QUEUE_LET_GO   /* release all that @holder has, and end its QUEUE_TAKE */
@@ -164,8 +167,15 @@ struct queue_expiring {
 /* On the shard: those of the partitions that it leads. The caller frees them. */
 struct queue_expiring *queue_list_expiring(struct shard *shard, uint32_t *n);
 
+/* Whether the redriven letters of the group are in order with the other records of their keys. */
+static inline bool queue_orders_letters(const struct queue_rules *rules)
+{
+    return rules->ordered && rules->retry.n > 0 && rules->dead.name[0] != '\0';
+}
+
 /* The batch of a move. The target may be on another node, so the hub carries it there. */
 struct queue_parcel;
+struct queue_exchange;
 struct queue_lookup;
 struct queue_resume;
 struct queue_carrier {
@@ -175,6 +185,8 @@ struct queue_carrier {
     void (*look_up)(void *data, struct queue_lookup *lookup);
     /* On the hub. Takes over @resume: ask the group's coordinator, and submit QUEUE_RESUMED. */
     void (*find_resume)(void *data, struct queue_resume *resume);
+    /* On the hub. Takes over @exchange: send its request once, and submit QUEUE_EXCHANGED. */
+    void (*exchange)(void *data, struct queue_exchange *exchange);
     void *data;
 };
 struct queue_parcel {
@@ -216,6 +228,28 @@ struct queue_resume {
     /* the answer */
     int64_t reset_ms; /* these two: see consumer_groups_history() */
     struct commit_history history;
+};
+
+/* A request between a partition of GROUP.retry and an original partition (queue_reserve.c). If the other partition does
+ * not exist, the answer has all offsets. */
+#define QUEUE_EXCHANGE_ROWS 128
+#define QUEUE_EXCHANGE_KEY_BYTES 32768 /* of all rows. A key that fills them is cut there, and reserves all keys */
+struct queue_exchange {
+    struct queue_carrier carrier;
+    struct env_message message;
+    struct list link;     /* while the shard fills it */
+    enum queue_verb verb; /* QUEUE_RESERVE to @topic and @partition, or QUEUE_FINISHED to @source */
+    uint64_t from;        /* a Raft group */
+    char group[QUEUE_NAME_SIZE];
+    char topic[QUEUE_NAME_SIZE];
+    uint32_t partition;
+    uint64_t source; /* these: see QueueRetries */
+    uint64_t epoch;
+    uint32_t n;
+    int64_t offsets[QUEUE_EXCHANGE_ROWS];
+    ProtobufCBinaryData keys[QUEUE_EXCHANGE_ROWS];
+    size_t keys_size;
+    uint8_t key_bytes[QUEUE_EXCHANGE_KEY_BYTES];
 };
 
 /* Give a shard the rules. Its queues do nothing before that. */

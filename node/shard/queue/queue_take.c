@@ -124,7 +124,7 @@ static bool is_erased_retry(const struct queue_desk *d, const struct queue_item 
 }
 
 /* Records that were admitted before the group became read_committed may be of open or aborted transactions. */
-static int choose(struct taking *t, struct queue_change *skipped)
+static int choose(struct taking *t, struct queue_change *skipped, struct list *exchanges)
 {
     struct queue_reader reader = {.office = t->desk->office};
     const struct queue *q = t->desk->queue;
@@ -162,6 +162,10 @@ static int choose(struct taking *t, struct queue_change *skipped)
             passed++;
             continue;
         }
+        if (queue_waits_for_key(t->desk, i, &reader.record, exchanges)) {
+            passed++;
+            continue;
+        }
         if (reader.entry != t->entry) {
             rv = send_batch(t);
             t->entry = reader.entry;
@@ -195,12 +199,16 @@ static int store_lock(struct queue_desk *d, struct queue_op *op)
 static int take(struct queue_desk *d, struct queue_op *op, uint32_t most)
 {
     struct queue *q = d->queue;
+    struct taking taking = {.desk = d, .op = op, .most = most};
     struct queue_change skipped;
+    struct list exchanges;
     int rv;
 
+    list_init(&exchanges);
     queue_change_init(&skipped, q->group, q->kind);
     op->taken = malloc(most * sizeof *op->taken);
-    rv = op->taken == NULL ? ERR_NOMEM : choose(&(struct taking){.desk = d, .op = op, .most = most}, &skipped);
+    rv = op->taken == NULL ? ERR_NOMEM : choose(&taking, &skipped, &exchanges);
+    queue_send_exchanges(d, &exchanges);
     desk_write(d, &skipped, JOB_ANY, NULL);
     if (rv == 0 && op->n_taken > 0 && op->stored_locks) {
         rv = store_lock(d, op);

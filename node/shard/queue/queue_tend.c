@@ -204,6 +204,7 @@ void queue_tend(struct queue_desk *d)
     if (!d->busy[JOB_TRIM] && d->queue->kind == QUEUE_DEAD) {
         queue_verify_letters(d);
     }
+    queue_poll_reservations(d);
     if (d->queue->kind == QUEUE_FAILED) {
         queue_sight_reports(d);
     }
@@ -257,14 +258,19 @@ static bool admit_failure(struct queue_desk *d, const struct queue_reader *r, st
     return report != QUEUE_LATER;
 }
 
+uint64_t queue_key_hash(const struct queue *q, const uint8_t *key, size_t size)
+{
+    return XXH3_64bits_withSeed(key, size, q->epoch);
+}
+
 static void admit_record(const struct queue_desk *d, const struct queue_reader *r, struct queue_change *change)
 {
     struct queue_item item = {.offset = r->record.offset};
 
     if (d->rules->ordered_by_partition) {
-        item.key = 1; /* as if all records had the same key */
+        item.key = QUEUE_KEY_ALL;
     } else if (d->rules->ordered && r->record.key_length >= 0) {
-        item.key = XXH3_64bits_withSeed(r->record.key, (size_t)r->record.key_length, d->queue->epoch);
+        item.key = queue_key_hash(d->queue, r->record.key, (size_t)r->record.key_length);
     }
     queue_change_add(change, &item, QUEUE_READY);
 }

@@ -77,6 +77,35 @@ static void a_restored_queue_frees_the_records_of_a_key_in_order(void **state)
     partition_fsm_free(p);
 }
 
+static void reserve(struct partition_fsm *p, int64_t offset, bool ends)
+{
+    struct queue_change c;
+
+    queue_change_init(&c, "g", QUEUE_SHARE);
+    queue_change_reserve(&c, &(struct queue_reservation){.key = 7, .source = 8, .epoch = 9, .offset = offset}, ends);
+    apply(p, &c);
+}
+
+static void reservations_are_limited_and_outlast_a_snapshot(void **state)
+{
+    struct partition_fsm *original = filled(QUEUE_SHARE, 3, 3, QUEUE_READY);
+
+    for (int64_t offset = 0; offset < QUEUE_RESERVATIONS_MAX + 10; offset++) {
+        reserve(original, offset, false);
+        reserve(original, offset, false);
+    }
+    reserve(original, 0, true);
+    reserve(original, 0, true);
+    struct partition_fsm *p = check_snapshot(&partition_fsm_kind, original);
+    const struct queue *q = queues_find(&p->queues, "g", QUEUE_SHARE);
+
+    assert_int_equal(q->n_reservations, QUEUE_RESERVATIONS_MAX - 1);
+    assert_int_equal(q->reservations[0].offset, 1);
+    assert_int_equal(q->reservations[0].key, 7);
+    partition_fsm_free(original);
+    partition_fsm_free(p);
+}
+
 static void only_so_many_failures_are_remembered(void **state)
 {
     struct partition_fsm *p = filled(QUEUE_FAILED, QUEUE_REMEMBERED_MAX + 9, QUEUE_REMEMBERED_MAX + 5, QUEUE_MOVING);
@@ -202,6 +231,7 @@ int main(void)
         cmocka_unit_test(failure_during_an_acknowledgement_is_no_rejection),
         cmocka_unit_test(a_waiting_record_takes_at_most_32_bytes),
         cmocka_unit_test(a_restored_queue_frees_the_records_of_a_key_in_order),
+        cmocka_unit_test(reservations_are_limited_and_outlast_a_snapshot),
         cmocka_unit_test(only_so_many_failures_are_remembered),
         cmocka_unit_test(a_move_arrives_only_with_its_own_batch),
         cmocka_unit_test(a_retry_under_its_first_topic_uses_up_its_attempts),
