@@ -18,6 +18,10 @@ enum deadline_kind {
     DEADLINE_EXPIRE     /* the coordinator looks for expired offsets */
 };
 
+/* systemd gives up on a service that starts more than five times in 10 s. */
+#define SHARE_CRASHES_MAX 3
+#define SHARE_CRASHES_WINDOW_MS 10000
+
 struct live_member {
     struct consumer_member info;
     struct live_group *group;
@@ -34,8 +38,9 @@ struct live_member {
     struct blob *kept;         /* managed: see assignment_epochs.c */
     struct blob *task_offsets; /* streams: these two are as it has last reported them; hints that are not saved */
     struct blob *task_ends;
-    uint64_t joined_ms; /* streams: its join and its last heartbeat; 0: another coordinator has received it */
+    uint64_t joined_ms; /* its join, and for streams its last heartbeat; 0: another coordinator has received it */
     uint64_t heard_ms;
+    uint64_t paused_until_ms; /* share groups: see note_crash() in managed_beat.c */
     uint64_t joined_revision; /* the group's revision when it joined, or when the group was loaded */
     uint32_t connection;      /* of the request that was last answered with its assignment; 0: unknown */
     struct list link;  /* in order of joining */
@@ -101,6 +106,7 @@ struct live_group {
     bool unsaved;         /* the call in progress has changed something, */
     bool save_whole;      /* more than some members, */
     struct blob *removed; /* or it has removed this one */
+    uint64_t crashes_end_ms[SHARE_CRASHES_MAX]; /* share groups: until when each of the latest crashes counts */
     struct live_streams streams;
     struct start_offer *offers; /* see added_partitions.c */
     UT_hash_handle hh;

@@ -1,6 +1,7 @@
 /* ConsumerGroupHeartbeat: the one request with which members of the new protocol join, stay and leave. Those of share
  * groups and streams groups use it too; streams_beat.c has the steps that differ for the latter. */
 #include <string.h>
+#include <sys/param.h>
 
 #include "node/fsm/coordinator/streams.h"
 #include "node/fsm/coordinator/targets.h"
@@ -235,6 +236,31 @@ static int open_group(struct coordinator *c, struct coordinator_beat *b, struct 
     return rv != 0 ? rv : find_member(b, v); /* the upgrade may have removed it */
 }
 
+static uint64_t *oldest_crash(struct live_group *g)
+{
+    uint64_t *oldest = &g->crashes_end_ms[0];
+
+    for (size_t i = 1; i < SHARE_CRASHES_MAX; i++) {
+        if (g->crashes_end_ms[i] < *oldest) {
+            oldest = &g->crashes_end_ms[i];
+        }
+    }
+    return oldest;
+}
+
+/* Records that crash a service must not make it start so often that its supervisor gives up, however many they are and
+ * whichever partitions have them. So a new member of libcairn gets no partitions while SHARE_CRASHES_MAX members that
+ * joined within the window have lost their connections. Members that have run for longer cause no pause. */
+static void note_crash(struct live_member *m)
+{
+    uint64_t *oldest = oldest_crash(m->group);
+
+    if (m->joined_ms != 0 && m->joined_ms + SHARE_CRASHES_WINDOW_MS > *oldest) {
+        *oldest = m->joined_ms + SHARE_CRASHES_WINDOW_MS;
+    }
+    m->joined_ms = 0; /* it counts once, even if it connects again */
+}
+
 static int join(struct coordinator *c, struct coordinator_beat *b, struct visit *v)
 {
     struct live_member *old;
@@ -253,6 +279,10 @@ static int join(struct coordinator *c, struct coordinator_beat *b, struct visit 
         return rv;
     }
     v->member->fresh = false;
+    if (b->share == SHARE_MEMBER && b->by_name) {
+        v->member->joined_ms = c->now_ms;
+        v->member->paused_until_ms = *oldest_crash(v->group);
+    }
     v->group->state = COORDINATOR_RECONCILING;
     v->group->members_changed |= old == NULL || !wants_the_same(&old->info, &v->member->info);
     managed_mark(v->member);
@@ -302,6 +332,10 @@ static int step(struct coordinator *c, struct coordinator_beat *b, struct visit 
     if ((v->group->replan || (m->revoking == NULL && !blob_equal(m->assigned, m->target))) &&
         b->interval_ms > CONSUMER_WAITING_INTERVAL_MS) {
         b->interval_ms = CONSUMER_WAITING_INTERVAL_MS;
+    }
+    if (c->now_ms < v->member->paused_until_ms && !MUTANT(CRASH_WITHOUT_PAUSE)) {
+        b->interval_ms = (int32_t)MIN((uint64_t)b->interval_ms, v->member->paused_until_ms - c->now_ms);
+        return part_set_to_assignment(&v->topics, NULL, &b->assignment);
     }
     if (b->by_name) {
         return part_set_to_assignment(&v->topics, m->assigned, &b->assignment);
@@ -377,6 +411,7 @@ void coordinator_beat(struct coordinator *c, uint64_t now_ms, struct coordinator
     if (rv == 0 && is_from_operator) {
         rv = make_empty(c, b, &v);
     } else if (rv == 0 && b->share == SHARE_DISCONNECTED) {
+        note_crash(v.member);
         set_disconnected(v.member, !MUTANT(DEAD_MEMBERS_KEEP_PARTITIONS));
     } else if (rv == 0 && b->epoch < 0) {
         leave(c, b, v.member);

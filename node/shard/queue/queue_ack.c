@@ -11,10 +11,6 @@
 
 #define CRASHES_UNTIL_ALONE 4U /* after so many, a record runs alone */
 #define CRASHES_ALONE_MAX 3U   /* after so many more, it is a dead letter */
-/* Any five crashes of a record include two pauses, so they take longer than the 10 s in which systemd allows five
- * starts. */
-#define CRASHES_UNTIL_PAUSE 3U
-#define CRASH_PAUSE_MS 6000U
 
 struct failure {
     const char *reason;
@@ -104,13 +100,9 @@ static struct failure crash_of(const struct queue_desk *d, const struct queue_it
         return f; /* Kafka's clients cannot isolate a record */
     }
     f.crashes++;
-    if (f.crashes >= CRASHES_UNTIL_PAUSE && !MUTANT(CRASH_WITHOUT_PAUSE)) {
-        f.delay_ms = CRASH_PAUSE_MS;
-    }
     if (queue_isolation(d, item) == 1) {
-        uint32_t backoff_ms = MUTANT(CRASH_WITHOUT_BACKOFF) ? 0 : queue_backoff_ms(d->rules, item->attempts + 1);
         f.reason = CRASHED_ALONE;
-        f.delay_ms = MAX(f.delay_ms, backoff_ms);
+        f.delay_ms = MUTANT(CRASH_WITHOUT_BACKOFF) ? 0 : queue_backoff_ms(d->rules, item->attempts + 1);
         f.final = f.crashes >= CRASHES_UNTIL_ALONE + CRASHES_ALONE_MAX && d->rules->dead.name[0] != '\0' &&
                   !MUTANT(CRASH_USES_ALL_ATTEMPTS);
     }
