@@ -22,7 +22,7 @@ static void handle(void *arg, struct cairn_job *job)
     if (charge(&job->record)) {
         cairn_job_accept(job);
     } else {
-        cairn_job_release(job, "the gateway has failed", 0);
+        cairn_job_suspend(job, "the gateway is down");
     }
 }
 

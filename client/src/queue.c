@@ -124,12 +124,38 @@ int admin_describe_queues(struct cairn_client *client, const char *group, uint32
     return admin_ask(client, &m, timeout_ms, "describe the group's queues", out, error);
 }
 
+static bool has_started(const Cairn__Native__DescribeQueuesResponse *rules, const char *topic)
+{
+    for (size_t i = 0; i < rules->n_queues; i++) {
+        if (rules->queues[i]->kind == SHARE_QUEUE && strcmp(rules->queues[i]->topic, topic) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Kafka's defaults skip the waiting records, deliver aborted ones, and drop a record after five quick failures. */
+static bool is_prepared(const struct engine_queue *engine, const Cairn__Native__DescribeQueuesResponse *rules)
+{
+    size_t length = strlen(engine->group);
+
+    for (size_t i = 0; rules->start_is_unset && i < engine->topic_count; i++) {
+        const char *topic = engine->topics[i];
+        bool is_retry_topic = strncmp(topic, engine->group, length) == 0 && strcmp(topic + length, ".retry") == 0;
+        if (!is_retry_topic && !has_started(rules, topic)) {
+            return false;
+        }
+    }
+    return !rules->rules_are_unset;
+}
+
 static int ask_rules(struct cairn_queue *q, struct cairn_error *error)
 {
     Cairn__Native__DescribeQueuesResponse *rules;
     int rv = admin_describe_queues(q->client, q->engine.group, q->client->request_timeout_ms, &rules, error);
 
     if (rv == 0) {
+        q->is_prepared = is_prepared(&q->engine, rules);
         q->engine.attempts = rules->attempts;
         if (rules->ordered) {
             q->order = rules->ordered_by_partition ? ORDER_PARTITION : ORDER_KEY;
@@ -150,6 +176,25 @@ int queue_host_subscribe(struct cairn_queue *q, const char *const *topics, size_
         }
     }
     return ask_rules(q, error);
+}
+
+int queue_host_check_group(const struct cairn_queue *q, enum queue_order order, struct cairn_error *error)
+{
+    const char *unit = order == ORDER_KEY ? "key" : "partition";
+
+    if (q->order < order) {
+        return error_set(error, ERR_CONFIG,
+                         "open worker: the group has no order per %s: run \"cairn group retries %s on --order %s "
+                         "--from earliest\" (or --from latest, or --from-group NAME), or set the option order=none",
+                         unit, q->engine.group, unit);
+    }
+    if (!q->is_prepared && !q->allows_unprepared) {
+        return error_set(error, ERR_CONFIG,
+                         "open %s: the group may skip or drop records, or deliver aborted ones: run \"cairn group "
+                         "retries %s on --from earliest\" (or --from latest), or set the option unprepared_group=allow",
+                         q->worker != NULL ? "worker" : "queue", q->engine.group);
+    }
+    return 0;
 }
 
 void queue_host_start(struct cairn_queue *q)
@@ -177,6 +222,7 @@ static int configure(struct cairn_queue *q, const struct cairn_options *options,
     const struct option_field fields[] = {
         {"max_jobs", OPTION_U32, &q->engine.max_jobs, 1, QUEUE_JOBS_MAX, NULL},
         {"max_hold_ms", OPTION_U32, &q->engine.max_hold_ms, 0, UINT32_MAX, NULL},
+        {"unprepared_group", OPTION_CHOICE, &q->allows_unprepared, 0, 0, "refuse|allow"},
     };
 
     return options_apply(options, fields, sizeof fields / sizeof fields[0], error);
@@ -196,6 +242,9 @@ int cairn_queue_open(struct cairn_client *client, const char *group, const char 
     rv = configure(q, options, error);
     if (rv == 0) {
         rv = queue_host_subscribe(q, topics, count, error);
+    }
+    if (rv == 0) {
+        rv = queue_host_check_group(q, ORDER_NONE, error);
     }
     if (rv != 0) {
         queue_host_delete(q);
@@ -248,18 +297,28 @@ int cairn_queue_fd(struct cairn_queue *q)
     return q != NULL ? q->ready_fd : -1;
 }
 
-static void end(struct cairn_job *shown, uint32_t type, const char *reason, uint32_t delay_ms)
+/* Returns the job's queue with its mutex locked. NULL: the job cannot be used. */
+static struct cairn_queue *lock_job(struct cairn_job *shown)
 {
     struct job *job = (struct job *)shown;
     struct cairn_queue *q = job != NULL ? container_of(job->queue, struct cairn_queue, engine) : NULL;
 
     if (client_check(CLIENT_OF(q), "end a job", NULL) != 0) {
-        return;
+        return NULL;
     }
     uv_mutex_lock(&q->mutex);
-    engine_queue_end(job, type, reason, delay_ms);
-    queue_host_notify(q);
-    uv_mutex_unlock(&q->mutex);
+    return q;
+}
+
+static void end(struct cairn_job *job, uint32_t type, const char *reason, uint32_t delay_ms)
+{
+    struct cairn_queue *q = lock_job(job);
+
+    if (q != NULL) {
+        engine_queue_end((struct job *)job, type, reason, delay_ms);
+        queue_host_notify(q);
+        uv_mutex_unlock(&q->mutex);
+    }
 }
 
 void cairn_job_accept(struct cairn_job *job)
@@ -280,6 +339,18 @@ void cairn_job_reject(struct cairn_job *job, const char *reason)
 void cairn_job_return(struct cairn_job *job, uint32_t delay_ms)
 {
     end(job, JOB_RETURN, NULL, delay_ms);
+}
+
+void cairn_job_suspend(struct cairn_job *job, const char *reason)
+{
+    struct cairn_queue *q = lock_job(job);
+
+    if (q != NULL) {
+        engine_queue_set_time(&q->engine, driver_now_ns());
+        engine_queue_suspend((struct job *)job, reason);
+        queue_host_notify(q);
+        uv_mutex_unlock(&q->mutex);
+    }
 }
 
 int cairn_queue_flush(struct cairn_queue *q, uint32_t timeout_ms, struct cairn_error *error)

@@ -7,6 +7,8 @@
 #include "proto/base/err.h"
 #include "proto/native/queue.pb-c.h"
 
+#define SHARE_QUEUE 0 /* QueueStatus.kind */
+
 /* The caller frees the answer. Errors: as admin_ask(). */
 int admin_describe_queues(struct cairn_client *client, const char *group, uint32_t timeout_ms,
                           Cairn__Native__DescribeQueuesResponse **out, struct cairn_error *error) MUST_USE;

@@ -13,6 +13,8 @@ struct cairn_queue {
     struct cairn_client *client;
     struct cairn_worker *worker; /* that owns it; NULL: the program does */
     enum queue_order order;      /* by the group's config when it was opened */
+    int allows_unprepared;       /* the option unprepared_group */
+    bool is_prepared;            /* by the group's config when it was opened */
     int ready_fd;
     uv_mutex_t mutex;
     uv_cond_t changed;
@@ -22,6 +24,7 @@ struct cairn_queue {
 /* The steps of opening. NULL: out of memory or descriptors. Until it is started, queue_host_delete() frees it. */
 struct cairn_queue *queue_host_new(struct cairn_client *client, const char *group, size_t topics);
 int queue_host_subscribe(struct cairn_queue *q, const char *const *topics, size_t count, struct cairn_error *error);
+int queue_host_check_group(const struct cairn_queue *q, enum queue_order order, struct cairn_error *error);
 void queue_host_start(struct cairn_queue *q);
 /* Leaves the group, and stops the engine. Returns what a last flush would. */
 int queue_host_stop(struct cairn_queue *q, uint64_t deadline_ns);

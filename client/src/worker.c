@@ -418,6 +418,7 @@ static int configure(struct cairn_worker *w, const struct cairn_options *options
         {"order", OPTION_CHOICE, &w->order, 0, 0, "none|key|partition"},
         {"max_hold_ms", OPTION_U32, &engine->max_hold_ms, 0, UINT32_MAX, NULL},
         {"retry_overdue", OPTION_CHOICE, &retry_overdue, 0, 0, "false|true"},
+        {"unprepared_group", OPTION_CHOICE, &w->queue->allows_unprepared, 0, 0, "refuse|allow"},
     };
 
     if (options_get(options, "transactional_id") != NULL || options_get(options, "callbacks") != NULL) {
@@ -436,19 +437,6 @@ static int configure(struct cairn_worker *w, const struct cairn_options *options
     }
     cairn_options_free(producer.options);
     return rv;
-}
-
-static int check_order(const struct cairn_worker *w, struct cairn_error *error)
-{
-    const char *order = w->order == ORDER_KEY ? "key" : "partition";
-
-    if ((int)w->queue->order >= w->order) {
-        return 0;
-    }
-    return error_set(error, ERR_CONFIG,
-                     "open worker: the group has no order per %s: set the option order=none, or run \"cairn group "
-                     "retries %s on --order %s --from earliest\" (or --from latest, or --from-group NAME)",
-                     order, w->queue->engine.group, order);
 }
 
 static int start_threads(struct cairn_worker *w, struct cairn_error *error)
@@ -491,7 +479,7 @@ int cairn_worker_open(struct cairn_client *client, const char *group, const char
         rv = queue_host_subscribe(w->queue, topics, count, error);
     }
     if (rv == 0) {
-        rv = check_order(w, error);
+        rv = queue_host_check_group(w->queue, (enum queue_order)w->order, error);
     }
     if (rv == 0) {
         rv = start_threads(w, error);

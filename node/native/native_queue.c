@@ -172,6 +172,8 @@ static void described(void *data, int error, Cairn__Native__QueueStatus **queues
     response.backoff_max_ms = rules->backoff_max_ms;
     response.ordered = rules->ordered;
     response.ordered_by_partition = rules->ordered_by_partition;
+    response.start_is_unset = rules->start_is_unset;
+    response.rules_are_unset = rules->rules_are_unset;
     response.dead_topic = (char *)(uintptr_t)rules->dead.name;
     response.previous_dead_topics = (char **)calloc(n + 1, sizeof(char *));
     if (response.previous_dead_topics == NULL) {

@@ -200,7 +200,7 @@ def dead_letters(s, records):
     def letters(command):
         return json.loads(s.run(f"dead {command} --json"))["letters"]
 
-    s.run("group retries billing on")
+    s.run("group retries billing on --from earliest")
     for i, r in enumerate(records):
         r["headers"] += [{"key": "failed_at", "value": f"mixed/0/{i}"}, {"key": "failure_final", "value": "1"}]
     s.write("billing.failed", records, "--partition 0")
@@ -224,7 +224,7 @@ def dead_letters(s, records):
     s.run("dead discard billing --schema --key k1 --yes")
     same("left", sorted(r["original_offset"] for r in letters("list billing --schema")), [1, 2, 3, 5, 6, 7, 8])
     records[0]["headers"][-2]["value"] = "copied/0/0"
-    s.run("group retries audit on")
+    s.run("group retries audit on --from earliest")
     s.write("audit.failed", records[:1], "--partition 0")
     wait_until("it is dead", lambda: letters("list audit"), 90, 0.5)
     s.run("dead describe audit --schema", says="does not copy schemas")
@@ -241,7 +241,7 @@ def old_decimals(s, _):
     s.write("amounts", [*unmistakable, old])
     s.run("schedule create amounts.timers --target amounts")
     s.write("amounts.timers", [old | {"key": "k"}], "--deliver-after 1d")
-    s.run("group retries audit on")
+    s.run("group retries audit on --from earliest")
     final = [{"key": "failed_at", "value": "amounts/0/3"}, {"key": "failure_final", "value": "1"}]
     s.write("audit.failed", [old | {"headers": final}], "--partition 0")
     wait_until("it is dead", lambda: json.loads(s.run("dead list audit --json"))["letters"], 90, 0.5)

@@ -62,7 +62,7 @@ class Incident:
 
     def dead_letters_are_a_link(self):
         b = self.b
-        self.s.run("group retries refunds on")
+        self.s.run("group retries refunds on --from earliest")
         self.s.commit("refunds", self.topic, [5, 5])
         self.s.run(
             "produce refunds.failed -H failed_at=payments/0/3 -H failure_final=1 -H failure_reason=declined", stdin="v"

@@ -993,7 +993,7 @@ class Tour:
         b.press("Delete")
         b.shows("will be delivered again if the group comes back.")
         b.keys(Keys.ESCAPE)
-        self.s.run("group retries gone on")
+        self.s.run("group retries gone on --from earliest")
         self.s.run("produce gone.failed -H failed_at=orders/0/0 -H failure_final=1", stdin="v")
         b.visit("groups/gone")
         b.shows("does not exist", "Open dead letters 1")

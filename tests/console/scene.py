@@ -172,7 +172,7 @@ class Scene(Locked):
 
     def fail_some(self):
         """Dead letters of billing: three from orders, one from payments."""
-        self.run("group retries billing on")
+        self.run("group retries billing on --from earliest")
         failures = [("orders", "gateway timeout"), ("orders", "gateway timeout"), ("orders", MARKUP), ("payments", "timeout")]
         self.write("billing.failed", [{"key": "cus_%d" % i, "value": '{"amount": %d}' % i, "headers": [
             {"key": "failed_at", "value": "%s/0/%d" % (topic, i)}, {"key": "failure_reason", "value": reason},

@@ -34,7 +34,7 @@ INPUTS.update(dict.fromkeys(("user create", "user alter", "user verifier"), b"se
 BEFORE = {"user create": "user delete billing", "user alter": "user create billing", "user delete": "user create billing",
           "acl revoke": "acl allow billing --read payments-*", "acl check": "acl allow billing --read payments-*",
           "role revoke": "role add developers bob"}
-BEFORE.update({"dead " + verb: "group retries billing on" for verb in ("list", "describe", "redrive", "discard")})
+BEFORE.update({"dead " + verb: "group retries billing on --from earliest" for verb in ("list", "describe", "redrive", "discard")})
 BEFORE.update({"profile create": "profile delete staging", "profile use": "profile create staging",
                "profile delete": "profile create staging"})
 BEFORE.update({"mirror " + verb: "mirror create old --from kafka1:9092 --topics none"

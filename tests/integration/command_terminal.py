@@ -115,7 +115,7 @@ def names(u):
 
 def json_warnings(u):
     (u.home / "unused.yaml").write_text("topics: [{name: declared, partitions: 1, configs: {flush.ms: 1}}]")
-    u.run("group retries retrying on")
+    u.run("group retries retrying on --from earliest")
     u.run("group reset-offsets retrying --topic other --to-earliest --execute")
     for line, text in {
         "topic create grown -p 1 -c min.insync.replicas=2": "has no effect",

@@ -370,7 +370,7 @@ def fail(cairn, place, key, **headers):
 
 def copies_from_the_topic(cairn):
     """The group fails on one key in two topics. Only the copies from the named one go, and none is redriven."""
-    cairn.run("group retries billing on")
+    cairn.run("group retries billing on --from earliest")
     for topic in ("sales", "refunds"):
         cairn.run(f"topic create {topic} -p 1")
         cairn.run(f"produce {topic} -K =", stdin="c-1=his\nc-1=his\n")

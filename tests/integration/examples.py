@@ -97,8 +97,7 @@ def headers(env, cluster):
         member.runs_on()
         check(member.end(signal.SIGTERM) == 0, "header_group does not end well")
     run(env, cluster, "header_group_admin", says="orders 0: 0 records behind")
-    subprocess.run([os.path.join(env.build_dir, "client", "cairn"), "-b", cluster.bootstrap(), "config", "set",
-                    "group.printers.share.auto.offset.reset=earliest"], check=True)
+    prepare_group(Cairn(cluster), "printers")
     with Example(env, cluster, "header_queue") as member:
         member.expect("hello")
     prepare_group(Cairn(cluster), "charging")

@@ -84,7 +84,7 @@ def plant_records(cairn):
         topic_id = client.ask("metadata", topics={"name": "mails"}).all("topic_id")[0]
         fetch = {"topic_id": topic_id, "acknowledgement_batches": [], "forgotten_topics_data": [], "max_records": 1}
         wait_until("a record", lambda: client.ask("share_fetch", **member, **fetch).all("first_offset"), LIMIT_S, 0.2)
-    cairn.run("group retries billing on")
+    cairn.run("group retries billing on --from earliest")
     failure = f"-H failed_at=mails/0/0 -H failure_reason={MARK} -H failure_final=true {HEADERS}"
     cairn.until(f"produce billing.failed -K = {failure}", stdin=f"{MARK}={MARK}\n")
     cairn.until(f"dead list billing --key {MARK} --reason {MARK}", says=MARK)

@@ -199,7 +199,11 @@ def mirror_equal(env):
             side.until("cluster upgrade", says=f"version {newest_version()}")
         for topic in TOPICS:
             east.run(f"topic create {topic} -p 2")
-        for line in "group retries charging on", "schedule create timers --target t0", "acl deny '*' --write closed":
+        for line in (
+            "group retries charging on --from earliest",
+            "schedule create timers --target t0",
+            "acl deny '*' --write closed",
+        ):
             east.run(line)
         east.until("group reset-offsets first -t t0 --to-latest --no-dry-run")
         for _ in range(3):

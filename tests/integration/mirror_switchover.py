@@ -162,7 +162,7 @@ def mirror_switchover(env, nodes=1):
         for topic in "orders -p 2", "due -p 1", "local -p 1", "once -p 1 --config once.by=key":
             east.until(f"topic create {topic} --if-missing")
         east.until("schedule create timers --target due --if-missing")
-        east.until("group retries jobs on")
+        east.until("group retries jobs on --from earliest")
         east.run("produce due", stdin="east\n")
         east.run("group reset-offsets billing --topic due --to-latest --execute")
         west.until(f"mirror create east --from {one.kafka_bootstrap()} --exclude local")

@@ -94,10 +94,10 @@ def retried(side):
 def set_up_source(source):
     for topic in "pay", "jobs":
         source.run("topic create %s --partitions 1" % topic)
-    source.run("group retries charging on --first-delay 1ms")
+    source.run("group retries charging on --from earliest --first-delay 1ms")
     fail(source, "old", 0)
     wait_until("the first failure is retried", lambda: retried(source) == ["old"], LIMIT_S, 0.2)
-    source.run("group retries charging on --first-delay 1h --longest-delay 1h")
+    source.run("group retries charging on --from earliest --first-delay 1h --longest-delay 1h")
     source.run(
         "config set group.payout.share.isolation.level=read_committed group.payout.streams.num.warmup.replicas=777"
     )
@@ -181,7 +181,7 @@ def registry_is_removed_during_a_round(source, target, guard):
 
 def forced_promotion_with_retries(env):
     with Locksmith.of_new_cluster(env.build_dir, 1) as source, Locksmith.of_new_cluster(env.build_dir, 1) as target:
-        source.until("group retries charging on --first-delay 1h --longest-delay 1h", "Retries are on")
+        source.until("group retries charging on --from earliest --first-delay 1h --longest-delay 1h", "Retries are on")
         fail(source, "pending", 0)
         target.until("cluster upgrade", f"version {newest_version()}")
         target.run("mirror create east --from %s" % source.cluster.kafka_bootstrap())

@@ -613,7 +613,7 @@ def reads_own_failures(s):
         return any(f["code"] == "group_reads_own_failures" and f'"{group}"' in f["text"] for f in findings)
 
     for group, topic, share in ("own1", "own1.failed", 0), ("own2", "dlq.own2", 1):
-        s.cairn(f"group retries {group} on")
+        s.cairn(f"group retries {group} on --from earliest")
         for topics in [s.name, topic], [s.name, group + ".retry"]:
             values = {"group": group, "member": "m", "topics": topics, "rebalance_timeout_ms": 600000, "share": share}
             wait_until("a member joins", lambda: not s.native.ask("consumer_heartbeat", **values).errors(), LIMIT_S)
@@ -681,8 +681,7 @@ def work(s):
     for value in "ab":
         s.write("k", value=value)
     for group in "shared", "plain":
-        s.cairn("group retries %s on --order key --attempts 3 --first-delay 1ms" % group)
-    s.cairn("config set group.shared.share.auto.offset.reset=earliest")
+        s.cairn("group retries %s on --from earliest --order key --attempts 3 --first-delay 1ms" % group)
     subprocess.run([os.path.join(s.env.examples, "failures"), s.cluster.bootstrap()], check=True, timeout=3 * LIMIT_S)
     equal([(r["value"], r["attempts"], r["original_topic"], r["failure_reason"]) for r in s.read("dlq.shared", 1) + s.read("dlq.plain", 2)],
           [("a", "3", "work", "still away"), ("b", "1", "work", "no luck"), ("a", "3", "work", "no luck")])

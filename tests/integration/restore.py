@@ -74,7 +74,7 @@ def fill(cairn, url):
     cairn("schema", "register", "orders-key", stdin='"string"')
     cairn("schema", "register", "orders-value", stdin=SCHEMA)
     cairn("user", "create", "billing", stdin="secret\n")
-    cairn("group", "retries", "billing", "on")
+    cairn("group", "retries", "billing", "on", "--from", "earliest")
     cairn.write("orders", ((i, f"early-{i:0100}") for i in range(1000)))
     cairn.write("table", ((i % 10, i) for i in range(100)))
     cairn.write("charges", [("c1", 10), ("c2", 20)])

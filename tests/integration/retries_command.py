@@ -39,9 +39,18 @@ def starts(document):
     return [q["start_offset"] for q in document["queues"] if q["kind"] == 0]
 
 
-def skipped_records_are_counted(cairn):
+def waiting_records_need_a_choice(cairn):
+    cairn.run("topic create idle --partitions 1")
+    cairn.run("group retries first on")
+    cairn.until("config get group.first.share.auto.offset.reset", says="earliest")
     fill(cairn, "pay", 20, 30)
     fill(cairn, "other", 1)
+    cairn.until("group retries new on", 1, says='50 in "pay"')
+    cairn.run("group retries new on --topic other", 1, says="--from earliest")
+    cairn.run("topic describe new.retry", 1)
+    cairn.run("group retries second on --topic idle")
+    cairn.run("group retries first on")
+    cairn.run("config set group.new.retries.enable=true")
     cairn.until("group retries new on", says='50 in "pay"')
     done = cairn.attempt("group retries new on --topic pay --json")
     document = json.loads(done.stdout)
@@ -76,7 +85,7 @@ def a_share_group_takes_over(cairn):
 
 
 def order_is_claimed_only_for_share_groups(cairn):
-    cairn.run("group retries unborn on --order key", says="in order if it is a share group.")
+    cairn.run("group retries unborn on --order key --from latest", says="in order if it is a share group.")
     cairn.run("group retries later on --order key", says="The records of a key are in order.")
     cairn.run("group retries old on --order key")
     for line in "group retries old", "group describe old":
@@ -95,12 +104,12 @@ def offline_retry_topic(cluster, cairn):
     node, _ = cluster.leader("empty.retry", 1)
     node.kill()
     wait_until("a change is possible", lambda: "reated" in cairn.run("topic create probe --replicas 1", None), LIMIT_S)
-    cairn.run("group retries empty on", says="partition 1, which is offline")
+    cairn.run("group retries empty on --from latest", says="partition 1, which is offline")
     cairn.run("group retries empty", says="Retries are on")
     cairn.run("group retries foreign on", 1, says="nothing was changed")
     refused = cairn.attempt("group retries foreign on --json")
     check(refused.stderr.index("exists already") < refused.stderr.index("nothing was changed"), refused.stderr)
-    cairn.run("group retries foreign on --deliver-existing", says="Retries are on")
+    cairn.run("group retries foreign on --from latest --deliver-existing", says="Retries are on")
 
 
 def forbidden_retry_topic_is_named(env):
@@ -118,7 +127,7 @@ def forbidden_retry_topic_is_named(env):
 
 CASES = [
     settings_outlast_off,
-    skipped_records_are_counted,
+    waiting_records_need_a_choice,
     a_share_group_takes_over,
     order_is_claimed_only_for_share_groups,
 ]

@@ -105,7 +105,7 @@ class Scene:
                   admins={"role": "may-root"} if members else {"user": "root"},
                   acls=[rule for user in users for rule in user.rules()])
         cluster.cairn("config set errors.deadletterqueue.topic.name.prefix=secret-dead.")
-        cluster.cairn("group retries %s on" % GROUP)
+        cluster.cairn("group retries %s on --from earliest" % GROUP)
         cluster.cairn("acl allow spare --read x")
         cluster.cairn("quota set --user spare --produce 1M")
         cluster.cairn("config set authentication=optional authorization=enforce --force")

@@ -145,7 +145,7 @@ def group_configs(cairn, cluster):
     cairn.run(f"config alter authorization=enforce {other}=41000 --force")
     owner = Cairn(cluster)
     owner.run(f"config alter {own}=55000")
-    owner.run("group retries dev-app on --attempts 3")
+    owner.run("group retries dev-app on --from earliest --attempts 3")
     check([config["value"] for config in owner.json(f"config describe {own}")] == ["55000"], "the change is not shown")
     shown = owner.run("config describe group.", says=own)
     check("billing" not in shown and "group.lag.tolerance" not in shown, f"other configs are shown: {shown}")

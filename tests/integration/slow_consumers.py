@@ -97,7 +97,7 @@ def slow_system_reader(env):
 
 def failed_is_done(env):
     with cluster_with_backlog(env) as (cairn, node):
-        cairn.run("group retries failing on")
+        cairn.run("group retries failing on --from earliest")
         subprocess.run([Path(env.examples, "failed_is_done"), node], check=True, timeout=3 * LIMIT_S * SCALE)
 
 

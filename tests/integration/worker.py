@@ -12,11 +12,19 @@ from cairntest import Cairn, Cluster, check, say, wait_until
 LIMIT_S = 200
 JOBS = 40  # as in examples/worker_calls.c
 CUSTOMERS = 200
+START = "share.auto.offset.reset=latest"
+ISOLATION = "share.isolation.level=read_uncommitted"
+DROPS = "retries.enable=false"
+UNPREPARED = {
+    "skips": [ISOLATION, DROPS],
+    "uncommitted": [START, DROPS],
+    "drops": [START, ISOLATION],
+    "chosen": [START, ISOLATION, DROPS],
+}
 
 
 def prepare_group(cairn, group, flags=""):
-    cairn.run(f"config alter group.{group}.share.auto.offset.reset=earliest")
-    cairn.run(f"group retries {group} on --order key {flags}")
+    cairn.run(f"group retries {group} on --order key --from earliest {flags}")
 
 
 def worker_calls(env):
@@ -26,15 +34,19 @@ def worker_calls(env):
             cairn.run(f"topic create {topic} --partitions 1")
         cairn.run("produce work --key-delimiter :", stdin="".join(f"{n}:{n}\n" for n in range(JOBS)))
         cairn.run("consume work --group plain -n 1")
-        for group in "loop", "results", "cron", "bulk", "early", "missing", "paused", "helper":
+        for group in "loop", "results", "cron", "bulk", "early", "missing", "paused", "helper", "outage":
             prepare_group(cairn, group, "--attempts 2 --first-delay 10ms")
         cairn.run("config alter group.dropping.share.auto.offset.reset=earliest")
+        for group, settings in UNPREPARED.items():
+            cairn.run("config alter " + " ".join(f"group.{group}.{setting}" for setting in settings))
+        cairn.run("group retries successor on --from-group plain")
         program = Path(env.build_dir, "tests/integration/examples/worker_calls")
         subprocess.run([program, cluster.bootstrap()], check=True, timeout=LIMIT_S)
         receipts = sorted(map(int, cairn.run("consume receipts").split()))
         check(receipts == list(range(2, JOBS)), f"the receipts are {receipts}")
         cairn.until("dead list results --key 0", says="send to receipts")
         cairn.until("dead list results --key 1", says="send to small")
+        cairn.until("dead list outage --key 0", says="the gateway answers 503")
 
 
 class Service:

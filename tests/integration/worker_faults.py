@@ -15,7 +15,7 @@ from locked import PASSWORD, Locked
 LIMIT_S = 200
 CONCURRENCY = 8
 AT_RISK = 4 * CONCURRENCY  # the running jobs of 50 ms, and those that begin until a result is 100 ms late
-PROBES = 4  # jobs that begin beyond the concurrency in the first two minutes without a right
+PROBES = 6  # jobs that begin beyond the concurrency in the first two minutes without a right
 CUSTOMERS = 50
 GROUP = "group retries paying on --order key --from earliest"
 CRASHED = 70  # the service's exit status

@@ -117,7 +117,7 @@ def retry_topics(t):
     fill(t, "paid")
     for group, tool in ("payers", "consumer-groups"), ("sharers", "share-groups"):
         reset = f"{tool} @ {SLOW} --reset-offsets --group {group} --execute"
-        t.cairn.run(f"group retries {group} on")
+        t.cairn.run(f"group retries {group} on --from earliest")
         t.cairn.run(f"produce --topic {group}.retry", stdin="retried\n")
         t.run(f"{reset} --topic paid --topic {group}.retry --to-latest", f"{group}.retry 0 1")
         t.run(f"{reset} --all-topics --to-earliest", "paid 0 0")

@@ -43,7 +43,9 @@ class Ledger:
         self.offsets = [0] * PARTITIONS  # up to which the group has read
         self.retry_offset = 0
         self.cairn.run(f"topic create {self.topic} --partitions {PARTITIONS}")
-        self.cairn.run(f"group retries {name} on --attempts 3 --first-delay 1ms --longest-delay 1ms --partitions 1")
+        self.cairn.run(
+            f"group retries {name} on --from earliest --attempts 3 --first-delay 1ms --longest-delay 1ms --partitions 1"
+        )
 
     # ---- what the cluster has
 

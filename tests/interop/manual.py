@@ -76,7 +76,7 @@ def create_topics(cluster):
     path = f"{pathlib.Path(cluster.cairnd).parents[1] / 'client'}:{os.environ['PATH']}"
     env = {**os.environ, "PATH": path, "CAIRN_BOOTSTRAP": cluster.bootstrap()}
     subprocess.run(["bash", "-ec", block("sh")], env=env, check=True, timeout=LIMIT_S)
-    must(cluster, "group retries checkout on --first-delay 20ms --longest-delay 100ms")
+    must(cluster, "group retries checkout on --from earliest --first-delay 20ms --longest-delay 100ms")
     must(cluster, "topic create reference --partitions 3")
 
 

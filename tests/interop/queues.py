@@ -89,8 +89,7 @@ class Feed:
     def __init__(self, cluster, topic, group, keys, retries="--attempts 8 --first-delay 20ms --longest-delay 200ms"):
         self.cluster, self.topic, self.group, self.keys, self.values = cluster, topic, group, keys, []
         must(cluster, "topic create %s --partitions 3 --if-missing" % topic)
-        must(cluster, "group retries %s on --order key %s" % (group, retries))
-        must(cluster, "config set group.%s.share.auto.offset.reset=earliest" % group)
+        must(cluster, "group retries %s on --from earliest --order key %s" % (group, retries))
 
     def more(self, count, bad=True):
         new = ["%d:%d%s" % (n % self.keys, n, ":bad" * (bad and n % 100 == 50)) for n in range(len(self.values), len(self.values) + count)]

@@ -157,8 +157,7 @@ def services(cluster, folder):
         cluster.create_topic(topic, 1)
         must(cluster, f"produce {topic} --key-delimiter :", "".join(service_record(topic, n) for n in range(BACKLOG)))
     for group in "shipping", "webhooks":
-        must(cluster, f"group retries {group} on")
-    must(cluster, "config set group.shipping.share.auto.offset.reset=earliest")
+        must(cluster, f"group retries {group} on --from earliest")
 
     with Members(folder, [slow_service(group, cluster.kafka_bootstrap()) for group in SERVICES]) as members:
         members.until("the services start", lambda: True)

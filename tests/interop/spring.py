@@ -57,7 +57,7 @@ def page(cluster, folder):
     program = build(folder)
     for line in blocks("sh").splitlines():
         must(cluster, " ".join(shlex.split(line, comments=True)[1:]))
-    must(cluster, "group retries cards on --attempts 3 --first-delay 20ms")
+    must(cluster, "group retries cards on --from earliest --attempts 3 --first-delay 20ms")
     for group, topic in TOPICS.items():
         must(cluster, f"topic create {topic} --partitions 1")
         records = "".join(f"{key}:{key}-{group}\n" for key in ("good", "flaky", "bad"))

@@ -138,8 +138,7 @@ def queue(node):
     """A member accepts, releases and rejects records at random, until all are finished."""
     node.start([BOTH_DISKS])
     node.create("jobs")
-    node.cairn.run("group retries workers on --attempts 100 --first-delay 10ms --longest-delay 10ms")
-    node.cairn.run("config set group.workers.share.auto.offset.reset=earliest")
+    node.cairn.run("group retries workers on --from earliest --attempts 100 --first-delay 10ms --longest-delay 10ms")
     node.load("jobs", 50, 500)
     consumer, outcomes = ShareConsumer({**QUEUE, "share.acknowledgement.mode": "explicit"}), collections.Counter()
     consumer.subscribe(["jobs"])

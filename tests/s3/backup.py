@@ -110,8 +110,7 @@ def create_topics(cairn):
     cairn.run("topic create charges --partitions 1 -c once.by=key")
     cairn.run("topic create invoices --partitions 1")
     cairn.run("topic create jobs --partitions 1 --replication 1")  # so that a member never has to find a new leader
-    cairn.run("group retries workers on")
-    cairn.run("config set group.workers.share.auto.offset.reset=earliest")
+    cairn.run("group retries workers on --from earliest")
     cairn.run("config set group.workers.share.record.lock.duration.ms=3600000")
 
 

@@ -43,11 +43,11 @@ static const struct arg args[] = {
     {"order", 0, ARG_TEXT, offsetof(struct retries_args, order), "key|partition|none",
      "share groups: deliver one record per key or partition at a time (default none)"},
     {"from", 0, ARG_TEXT, offsetof(struct retries_args, start.from), "earliest|latest",
-     "share groups: start at the beginning or at the end of the topics (default latest)"},
+     "share groups: start at the beginning or at the end of the topics; required if they have records"},
     {"from-group", 0, ARG_TEXT, offsetof(struct retries_args, start.from_group), "GROUP",
      "share groups: start at the offsets of this stopped consumer group; --from applies where it has none"},
     {"topic", 't', ARG_LIST, offsetof(struct retries_args, start.topics), "NAME",
-     "take offsets from, or count skipped records in, only this topic; can be given more than once"},
+     "take offsets from, or look for waiting records in, only this topic; can be given more than once"},
     {"partitions", 0, ARG_U32, offsetof(struct retries_args, partitions), "N",
      "partitions of a new GROUP.retry (default 1)"},
     {"deliver-existing", 0, ARG_FLAG, offsetof(struct retries_args, deliver_existing), NULL,
@@ -204,8 +204,8 @@ static void await_failed_queue(struct cli *cli, const char *group, Cairn__Native
     }
 }
 
-/* Returns @if_unknown if the configs cannot be read. */
-static bool is_configured(struct cli *cli, const char *group, const char *name, bool if_unknown)
+/* Also true if the configs cannot be read. */
+static bool is_configured(struct cli *cli, const char *group, const char *name)
 {
     struct cairn_config_list *list = NULL;
     bool found = false;
@@ -213,7 +213,7 @@ static bool is_configured(struct cli *cli, const char *group, const char *name, 
 
     (void)snprintf(key, sizeof key, "group.%s.%s", group, name);
     if (cairn_admin_get_configs(cli->client, EVALUATION_MS, &list, NULL) != 0) {
-        return if_unknown;
+        return true;
     }
     for (size_t i = 0; i < list->count; i++) {
         found |= list->configs[i].is_set && fnmatch(list->configs[i].name, key, FNM_NOESCAPE) == 0;
@@ -239,6 +239,32 @@ static bool chooses_start(const struct retries_args *a)
     return a->start.from != NULL || a->start.from_group != NULL;
 }
 
+/* A new share group starts at the beginning if no record waits. Otherwise only the user knows whether the waiting
+ * records are work to do or history. */
+static int choose_start(struct cli *cli, const char *group, struct retries_args *a)
+{
+    Cairn__Native__DescribeQueuesResponse *m = NULL;
+    struct cairn_error error;
+    char text[SKIPPED_TEXT_SIZE];
+    int rv = EXIT_OK;
+
+    if (admin_describe_queues(cli->client, group, cli->timeout_ms, &m, &error) != 0) {
+        return cli_fail(&error);
+    }
+    if (m->start_is_unset && !has_share_queue(m) && ask_type(cli, group) != GROUP_CONSUMER) {
+        json_t *waiting = share_start_count_skipped(cli, &a->start, group, m, text);
+        if (waiting == NULL) {
+            a->start.from = "earliest";
+        } else if (!m->retries) { /* otherwise this only changes or repairs a group, and the report warns */
+            (void)fprintf(stderr, "cairn: nothing was changed: %s. A consumer group ignores it\n", text);
+            rv = EXIT_FAILED;
+        }
+        json_decref(waiting);
+    }
+    cairn__native__describe_queues_response__free_unpacked(m, NULL);
+    return rv;
+}
+
 /* All that must be done before the configs are set, because a worker may be waiting for those. */
 static int prepare(struct cli *cli, const char *group, struct retries_args *a)
 {
@@ -261,6 +287,9 @@ static int prepare(struct cli *cli, const char *group, struct retries_args *a)
     if (rv == EXIT_OK) {
         rv = check_existing_topics(cli, group, a);
     }
+    if (rv == EXIT_OK && !chooses_start(a)) {
+        rv = choose_start(cli, group, a);
+    }
     if (rv != EXIT_OK) {
         return rv;
     }
@@ -281,10 +310,10 @@ static json_t *warn_of_start(struct cli *cli, const char *group, const struct re
         share_start_check(&a->start, group, m);
         return NULL;
     }
-    if (is_configured(cli, group, "share.auto.offset.reset", false)) {
+    if (!m->start_is_unset) {
         return NULL;
     }
-    json_t *skipped = share_start_count_skipped(cli, &a->start, m, text);
+    json_t *skipped = share_start_count_skipped(cli, &a->start, group, m, text);
     if (skipped == NULL || ask_type(cli, group) == GROUP_CONSUMER) {
         json_decref(skipped);
         return NULL;
@@ -319,7 +348,7 @@ static void report(struct cli *cli, const char *group, bool on, const struct ret
     if (on) {
         json_decref(warn_of_start(cli, group, a, m));
     }
-    if (on && cli->terminal_err && !is_configured(cli, group, "lag.objective.seconds", true)) {
+    if (on && cli->terminal_err && !is_configured(cli, group, "lag.objective.seconds")) {
         (void)fprintf(stderr,
                       "To be alerted when its records are late, run: cairn config alter "
                       "group.%s.lag.objective.seconds=300\n",
@@ -406,8 +435,8 @@ const struct command command_group_retries = {
              "outage. With on, it creates the topics GROUP.failed, GROUP.retry and dlq.GROUP, which keep records for "
              "30 days. With off, the topics stay, and the attempts and delays are saved for the next on, as "
              "group.GROUP:saved.*. "
-             "--from and --from-group do not move a group that has already started. Without them, the command counts "
-             "the records that a new share group would skip, in up to 100 topics. "
+             "--from and --from-group do not move a group that has already started. Without them, a new group starts at "
+             "the beginning, but the command refuses if records are waiting in any topic, or in those of --topic. "
              "To be alerted when records are late, also set group.GROUP.lag.objective.seconds.",
     .args = args,
     .run = run,

@@ -6,7 +6,6 @@
 #include "client/cli/output/json.h"
 #include "client/src/queue_describe.h"
 
-#define SHARE_QUEUE 0 /* QueueStatus.kind */
 #define ORDER_HAS_NO_EFFECT "share.order has no effect on a consumer group: later records overtake a retry"
 
 enum group_type { GROUP_UNKNOWN /* or it does not exist yet */, GROUP_CONSUMER, GROUP_SHARE };

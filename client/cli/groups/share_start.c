@@ -9,13 +9,18 @@
 #include "client/cli/groups/retry_topics.h"
 #include "client/src/admin/admin_reset.h"
 
-#define COUNTING_MS 3000U /* the command does not wait longer for a warning */
+#define COUNTING_MS 3000U /* then the count is incomplete */
 #define COUNTED_TOPICS_MAX 100
 #define NAMED_TOPICS_MAX 5
 
+static bool is_own_topic(const char *group, const char *topic, const char *suffix)
+{
+    return strncmp(topic, group, strlen(group)) == 0 && strcmp(topic + strlen(group), suffix) == 0;
+}
+
 static bool is_retry_topic(const char *group, const char *topic)
 {
-    return strncmp(topic, group, strlen(group)) == 0 && strcmp(topic + strlen(group), ".retry") == 0;
+    return is_own_topic(group, topic, ".retry");
 }
 
 static bool is_chosen(const struct share_start *start, const char *topic)
@@ -233,9 +238,8 @@ static bool count_topic(struct cli *cli, const Cairn__Native__DescribeQueuesResp
 static void describe_skipped(const json_t *skipped, bool is_complete, char text[SKIPPED_TEXT_SIZE])
 {
     size_t n = json_array_size(skipped);
-    int at =
-        snprintf(text, SKIPPED_TEXT_SIZE,
-                 "a new share group starts at the end of the topics that it reads, and skips their waiting records");
+    int at = snprintf(text, SKIPPED_TEXT_SIZE,
+                      "a new share group would skip the records that wait in the topics that it reads");
 
     for (size_t i = 0; i < MIN(n, NAMED_TOPICS_MAX); i++) {
         const json_t *row = json_array_get(skipped, i);
@@ -249,7 +253,7 @@ static void describe_skipped(const json_t *skipped, bool is_complete, char text[
 }
 
 /* A group that has not started has told nobody which topics it will read. */
-json_t *share_start_count_skipped(struct cli *cli, const struct share_start *start,
+json_t *share_start_count_skipped(struct cli *cli, const struct share_start *start, const char *group,
                                   const Cairn__Native__DescribeQueuesResponse *m, char text[SKIPPED_TEXT_SIZE])
 {
     uint64_t deadline_ns = clock_ns() + COUNTING_MS * UINT64_C(1000000);
@@ -265,8 +269,10 @@ json_t *share_start_count_skipped(struct cli *cli, const struct share_start *sta
             cairn_admin_list_topics(cli->client, COUNTING_MS, &list, NULL) == 0 && list->count <= COUNTED_TOPICS_MAX;
     }
     for (size_t i = 0; list != NULL && i < MIN(list->count, COUNTED_TOPICS_MAX); i++) {
-        if (strncmp(list->topics[i].name, "__", 2) != 0) {
-            is_complete &= count_topic(cli, m, list->topics[i].name, deadline_ns, skipped);
+        const char *name = list->topics[i].name;
+        if (strncmp(name, "__", 2) != 0 && !is_own_topic(group, name, ".retry") &&
+            !is_own_topic(group, name, ".failed")) {
+            is_complete &= count_topic(cli, m, name, deadline_ns, skipped);
         }
     }
     cairn_topic_list_free(list);

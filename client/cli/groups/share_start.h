@@ -23,13 +23,13 @@ int share_start_plan(struct cli *cli, struct share_start *start);
 int share_start_apply(struct cli *cli, const char *group, const struct share_start *start);
 void share_start_close(struct share_start *start);
 
-/* The rest is for the report. @m describes the group afterwards. */
+/* For the report. @m describes the group afterwards. */
 void share_start_check(const struct share_start *start, const char *group,
                        const Cairn__Native__DescribeQueuesResponse *m);
 /* What a group that starts at the end would skip now: an array of {"topic": NAME, "records": N}, or NULL if there is
- * nothing to warn of. @text gets the warning. */
+ * certainly nothing. @text says what to do about it. */
 #define SKIPPED_TEXT_SIZE 2048
-json_t *share_start_count_skipped(struct cli *cli, const struct share_start *start,
+json_t *share_start_count_skipped(struct cli *cli, const struct share_start *start, const char *group,
                                   const Cairn__Native__DescribeQueuesResponse *m, char text[SKIPPED_TEXT_SIZE]);
 
 #endif

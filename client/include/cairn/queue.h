@@ -2,8 +2,7 @@
  *
  * The members of a share group take single records, from the same partitions. Each record is locked for its member
  * until that accepts, releases or rejects it. A record can come again after a crash, so the work must bear repetition.
- * <cairn/worker.h> runs the jobs for you.
- * A new group skips the waiting records, unless you prepare it with: cairn group retries printers on --from earliest
+ * <cairn/worker.h> runs the jobs for you. Prepare the group once: cairn group retries printers on --from earliest
  *
  *     #include <cairn/cairn.h>
  *     #include <stdio.h>
@@ -21,15 +20,11 @@
  *             rv = cairn_queue_open(client, "printers", &topic, 1, NULL, &queue, &error);
  *         }
  *         while (rv == 0 && (rv = cairn_queue_take(queue, 1000, &job, &error)) == 0) {
- *             if (job == NULL) {
- *                 continue;
- *             } else if (job->record.value_size == 0) {
- *                 cairn_job_reject(job, "there is nothing to print");
- *             } else if (printf("%.*s\n", (int)job->record.value_size, (const char *)job->record.value) < 0 ||
- *                        fflush(stdout) != 0) {
- *                 cairn_job_release(job, "the printer is away", 0);
- *             } else {
+ *             if (job != NULL && printf("%.*s\n", (int)job->record.value_size, (const char *)job->record.value) > 0 &&
+ *                 fflush(stdout) == 0) {
  *                 cairn_job_accept(job);
+ *             } else {
+ *                 cairn_job_suspend(job, "the printer is away");
  *             }
  *         }
  *         fprintf(stderr, "%s\n", error.text);
@@ -53,7 +48,7 @@ extern "C" {
 
 struct cairn_queue;
 
-/* Valid until it is accepted, released, rejected or returned, or its queue is closed. */
+/* Valid until it is ended, or its queue is closed. */
 struct cairn_job {
     const char *topic;
     int32_t partition;
@@ -68,8 +63,10 @@ struct cairn_job {
  *                            and then prefetches about as many as the program takes in a second.
  *     max_hold_ms   300000   So long it renews the lock of a record. Then another member gets the record, and
  *                            this queue fetches nothing until the job has ended.
- * Errors: CAIRN_ERR_CONFIG, CAIRN_ERR_INVALID, CAIRN_ERR_TIMEOUT (no node has answered within request_timeout_ms),
- * CAIRN_ERR_VERSION, CAIRN_ERR_GROUP_FORBIDDEN, CAIRN_ERR_NOMEM. */
+ *     unprepared_group  refuse  allow: open it although Kafka's defaults apply, which skip the waiting records,
+ *                            deliver aborted ones, and drop a record after five failures.
+ * Errors: CAIRN_ERR_CONFIG (also: the group is not prepared), CAIRN_ERR_INVALID, CAIRN_ERR_TIMEOUT (no node has
+ * answered within request_timeout_ms), CAIRN_ERR_VERSION, CAIRN_ERR_GROUP_FORBIDDEN, CAIRN_ERR_NOMEM. */
 CAIRN_API int cairn_queue_open(struct cairn_client *client, const char *group, const char *const *topics, size_t count,
                                const struct cairn_options *options, struct cairn_queue **out,
                                struct cairn_error *error);
@@ -82,7 +79,7 @@ CAIRN_API int cairn_queue_take(struct cairn_queue *queue, uint32_t timeout_ms, s
 /* Readable while cairn_queue_take should be called. Do not read or close it. */
 CAIRN_API int cairn_queue_fd(struct cairn_queue *queue);
 
-/* Each of these four ends the job, and returns at once. @job and @reason may be NULL; the dead letter gets its first
+/* Each of these five ends the job, and returns at once. @job and @reason may be NULL; the dead letter gets its first
  * 1,024 bytes. */
 CAIRN_API void cairn_job_accept(struct cairn_job *job);
 /* The record comes again after the group's back-off, or after @delay_ms if that is longer. After its last attempt it
@@ -90,9 +87,11 @@ CAIRN_API void cairn_job_accept(struct cairn_job *job);
 CAIRN_API void cairn_job_release(struct cairn_job *job, const char *reason, uint32_t delay_ms);
 /* The record becomes a dead letter now. */
 CAIRN_API void cairn_job_reject(struct cairn_job *job, const char *reason);
-/* For a failure that is not the record's fault: it comes again without using up an attempt, and without the back-off.
- * The member first keeps it locked for @delay_ms, but only until max_hold_ms or its own stop. Without a delay or a
- * pause of the worker, it comes again at once. */
+/* The service that the job needs is down. The job waits without using up an attempt, and counts against a worker's
+ * concurrency. Single jobs, of other keys if there are any, probe the service after pauses that double from 1 s to 8 s.
+ * Once a later job is accepted, the suspended ones run again, and suspending one of these releases it. */
+CAIRN_API void cairn_job_suspend(struct cairn_job *job, const char *reason);
+/* The record comes again after @delay_ms (at most max_hold_ms), and never uses up an attempt. */
 CAIRN_API void cairn_job_return(struct cairn_job *job, uint32_t delay_ms);
 
 /* Waits until no ended job is on its way. 0: the ends of all jobs since the last flush are durable. Otherwise some of

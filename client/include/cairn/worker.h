@@ -1,6 +1,5 @@
 /* A worker calls one function for each record of its topics: concurrently, in order per key, and with the retries and
- * dead letters of its share group. Prepare the group once, with "--from latest" to skip the waiting records, or
- * "--from-group NAME" to take over from a consumer group: cairn group retries charging on --order key --from earliest
+ * dead letters of its share group. Prepare the group once: cairn group retries charging on --order key --from earliest
  *
  *     #include <cairn/cairn.h>
  *     #include <signal.h>
@@ -18,7 +17,7 @@
  *     {
  *         if (fprintf((FILE *)out, "%.*s\n", (int)job->record.value_size, (const char *)job->record.value) < 0 ||
  *             fflush((FILE *)out) != 0) {
- *             cairn_job_release(job, "cannot print", 0);
+ *             cairn_job_suspend(job, "cannot print");
  *         } else {
  *             cairn_job_accept(job);
  *         }
@@ -46,10 +45,8 @@
  * Stopping a worker, restarting a node and changing a partition's leader repeat no job. A job can be repeated if its
  * worker dies, or loses its connection to the leader, before the acknowledgement is durable.
  *
- * The worker begins a job only if it can expect to finish it: its lock is valid by the clock, and results are being
- * written. A failed result or acknowledgement, a lost lock and an overdue job are reported with the job's topic,
- * partition, offset and cause: as CAIRN_EVENT_JOB_TROUBLE if the client has a callback for events, and otherwise on
- * standard error. A crash of the worker is not reported. */
+ * A failed result or acknowledgement, a lost lock and an overdue job are reported as CAIRN_EVENT_JOB_TROUBLE if the
+ * client has a callback for events, and otherwise on standard error. */
 #ifndef CAIRN_WORKER_H
 #define CAIRN_WORKER_H
 
@@ -62,10 +59,9 @@ extern "C" {
 struct cairn_worker;
 
 /* Joins the share group, and calls @handle for each job, never on the client's background thread. A job runs until
- * cairn_job_accept, _release, _reject or _return ends it: in the handler, or later from any thread. If the group keeps
- * dead letters, the worker also reads GROUP.retry. @options may be NULL:
- *     concurrency   64       The most jobs that run at once, up to 10,000. While a result takes longer than usual
- *                            (100 ms at most), the jobs that wait for their results count too.
+ * a call of <cairn/queue.h> ends it: in the handler, or later from any thread. If the group keeps dead letters, the
+ * worker also reads GROUP.retry. @options may be NULL:
+ *     concurrency   64       The most jobs that run at once, up to 10,000.
  *     threads                The threads that call @handle; by default, one for each concurrent job. They block
  *                            signals. With 0, only cairn_worker_dispatch and cairn_worker_run call it.
  *     order         key      key, partition or none: the order that the program relies on. The group's share.order
@@ -76,8 +72,9 @@ struct cairn_worker;
  *     retry_overdue false    true: call @handle for these attempts, unless overdue jobs use more than half of the
  *                            concurrency. The first call that accepts the record lets its key go on, so the other
  *                            calls may still run beside the key's next records.
+ *     unprepared_group       As for a queue.
  * The options of a producer, except transactional_id and callbacks, apply to cairn_job_send. Its delivery_timeout_ms
- * limits each try to write a result.
+ * limits each try to write a result, and is 30000 here.
  *
  * A program that the handler starts inherits the blocked signals, and would ignore SIGTERM. Pass these attributes to
  * posix_spawn, where "none" comes from sigemptyset. After fork(), call sigprocmask(SIG_SETMASK, &none, NULL) instead.
@@ -103,30 +100,16 @@ CAIRN_API int cairn_worker_fd(struct cairn_worker *worker);
 CAIRN_API int cairn_worker_dispatch(struct cairn_worker *worker);
 
 /* Sends a result of a worker's job, like cairn_producer_send, but ignores the message's tag. Call it before you end the
- * job. The end waits until all results are durable. A repeated job sends its results again.
+ * job. The end waits until all results are durable. A retry or a repeated job may write a result twice.
  *
- * If the topic has not taken the result within 5 s, the worker keeps trying, and begins no job until it is written. If
- * only this result is refused, now or later (its size, for example), the acceptance becomes a rejection with the error
- * as its reason, or a release if the group has no dead-letter topic. After 100 such jobs in a row, only one job begins
- * each second, until one succeeds.
+ * If a result cannot be written, its job waits and keeps its lock while the worker tries again. Waiting jobs count
+ * against the concurrency, so an outage puts only that many at risk of being repeated, and those of its first 100 ms.
+ * An acceptance fails only if the fault is the job's own: an invalid result rejects the job, and a topic that refuses
+ * the result (it is missing, forbidden or read-only) releases it once other jobs have written theirs. If waiting jobs
+ * fill the concurrency, the worker finds that out with single jobs from further ahead, after pauses that double.
  *
- * If the topic refuses results (it is missing, forbidden, read-only or a full schedule topic), the job waits and counts
- * against the concurrency. Once a later job has written all its results to other topics, the acceptance becomes a
- * release. For a topic that this worker has never written to, an earlier job is enough, for up to 10 new records in a
- * row (or the concurrency, if that is more). While waiting jobs fill the concurrency, one more job begins after 1 s,
- * and further ones after pauses that double from 10 s to 320 s.
- *
- * A result is tried again only while the job's lock is valid, and may then be written twice. Once the lock has ended,
- * the result is dropped and the attempt fails. The first try, and one that is already under way, can still be written
- * after that, and so after the results of the key's later records.
- *
- * When an outage begins, the running jobs and those that begin within 100 ms wait for their results. With fast
- * handlers, these are many more than the concurrency. Their locks are renewed even beyond max_hold_ms, so they
- * are repeated only if the worker ends first, or loses the locks because it is cut off.
- *
- * After an error, the result is not sent. CAIRN_ERR_INVALID (also if the job is from cairn_queue_take) and
- * CAIRN_ERR_TOO_BIG concern only this result. With CAIRN_ERR_BUFFER_FULL, CAIRN_ERR_NOMEM and CAIRN_ERR_UNKNOWN_TOPIC,
- * the acceptance becomes a release. The job may first wait for a missing topic, unless you reject it. */
+ * After an error, the result is not sent, and the job is not accepted. Errors: those of cairn_producer_send;
+ * CAIRN_ERR_INVALID also if the job is from cairn_queue_take. */
 CAIRN_API int cairn_job_send(struct cairn_job *job, const struct cairn_message *message);
 
 #define CAIRN_UNTIL_RESUMED UINT32_MAX
@@ -147,7 +130,7 @@ enum cairn_worker_stat {
     CAIRN_WORKER_ACCEPTED_TOTAL = 5,
     CAIRN_WORKER_RELEASED_TOTAL = 6,
     CAIRN_WORKER_REJECTED_TOTAL = 7,
-    CAIRN_WORKER_RETURNED_TOTAL = 8,       /* by cairn_job_return */
+    CAIRN_WORKER_RETURNED_TOTAL = 8,       /* also suspended ones */
     CAIRN_WORKER_FAILED_RESULTS_TOTAL = 9, /* refused, or not written within 5 s, even if they were written later */
     CAIRN_WORKER_LOST_LOCKS_TOTAL = 10     /* of jobs that had begun, also through max_hold_ms */
 };
@@ -166,7 +149,9 @@ enum cairn_worker_state {
     CAIRN_WORKER_STOPPING = 4,
     CAIRN_WORKER_UNAVAILABLE = 5,     /* it has no partition, reaches no leader, or the cluster refuses its requests */
     CAIRN_WORKER_RESULTS_FAILING = 6, /* a restart would repeat the jobs that wait for their results */
-    CAIRN_WORKER_HUNG = 7             /* overdue jobs use all of its concurrency: let a liveness probe fail */
+    /* Let a liveness probe fail: a job is overdue and no later one has ended, or overdue jobs fill the concurrency. */
+    CAIRN_WORKER_HUNG = 7,
+    CAIRN_WORKER_BACKING_OFF = 8 /* jobs are suspended; the text is the latest reason */
 };
 
 /* Whether the worker is taking jobs. @why, which may be NULL, always gets a text. Its code is 0 unless something has

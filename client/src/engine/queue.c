@@ -120,6 +120,7 @@ static void turn(struct engine_task *task)
     if (q->now_ns >= q->tick_ns) {
         check_topics(q);
         queue_results_tick(q);
+        queue_probes_tick(q);
         queue_jobs_tick(q);
         queue_leaders_tick(q);
         queue_flow_tick(q);
@@ -202,7 +203,7 @@ static void check_job(const struct engine_queue *q, const struct job *job)
     assert(job->renewed_ns <= q->now_ns);
     assert((job->outcome == JOB_OPEN) == (job->state <= JOB_RUNNING));
     assert(job->state != JOB_SUSPECT || job->isolation != 0);
-    assert(job->state != JOB_DELAYED || job->outcome == JOB_RETURN);
+    assert(!job_is_set_aside(job) || job->outcome == JOB_RETURN);
     assert(job->state >= JOB_RUNNING || !job->lock_lost);
     assert(job->state >= JOB_RUNNING || !job->replaced);
     assert(job->ack.type == JOB_OPEN || !list_empty(&job->ack_link));
@@ -227,7 +228,7 @@ void engine_queue_check(const struct engine_queue *q)
             unended += state != JOB_ENDED;
             isolated += job->isolation != 0;
             unsettled += job->outcome == JOB_ACCEPT || job->outcome == JOB_RELEASE || job->outcome == JOB_REJECT;
-            waiting_bytes += state < JOB_RUNNING || state == JOB_DELAYED ? job->size_bytes : 0;
+            waiting_bytes += state < JOB_RUNNING || job_is_set_aside(job) ? job->size_bytes : 0;
         }
         assert(count == q->counts[state]);
     }

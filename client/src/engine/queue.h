@@ -20,7 +20,7 @@ struct written_topic;
 /* QueueAck.type */
 enum { JOB_OPEN, JOB_ACCEPT, JOB_RELEASE, JOB_REJECT, JOB_RENEW, JOB_RETURN, JOB_BEGIN, JOB_ABANDON };
 
-/* A job only moves down this list. Most begin as JOB_READY. */
+/* A job only moves down this list, except from JOB_SUSPENDED to JOB_READY. Most begin as JOB_READY. */
 enum job_state {
     JOB_SUSPECT,   /* it may have crashed other members, and waits until it can run in isolation */
     JOB_ANNOUNCED, /* its turn has come, and the leader is being told */
@@ -28,6 +28,7 @@ enum job_state {
     JOB_RUNNING,   /* the program has it */
     JOB_WRITING,   /* the program has ended it, but some of its results are not durable yet */
     JOB_DELAYED,   /* the program has returned it with a delay, during which its lock is kept */
+    JOB_SUSPENDED, /* the program has found its gateway down, and the lock is kept until another job succeeds */
     JOB_ENDED,     /* it stays until a leader has answered its acknowledgement */
     JOB_STATES
 };
@@ -47,6 +48,7 @@ struct job {
     uint64_t fetched_ns;
     uint64_t renewed_ns; /* its lock's age counts from this time */
     uint64_t begun_ns;
+    uint64_t serial; /* of its beginning, or of its suspension: see engine_queue.serial */
     size_t size_bytes;
     uint32_t isolation; /* not 0: at most so many jobs may run together with it, itself included */
     struct list kept;   /* its results that are not durable yet, in the order of their sending */
@@ -58,7 +60,8 @@ struct job {
     uint32_t outcome; /* the type of its last acknowledgement; JOB_OPEN until the program ends it */
     uint32_t results_refused; /* of @results, those that their topic has refused */
     bool has_written_result;
-    bool has_invalid_result;
+    bool found_outage;  /* the program has ended this call with cairn_job_suspend() */
+    bool is_second_try; /* it was suspended, and runs again because another job has succeeded */
     bool lock_lost;
     bool is_overdue;      /* a worker's program has had it for longer than max_hold_ms */
     bool end_is_repeated; /* an earlier acknowledgement of its end may have counted */
@@ -108,14 +111,19 @@ struct queue_results {
     size_t failing;
     uint64_t latency_ns;      /* until a result is durable, as a moving average; 0: none was written yet */
     struct cairn_error cause; /* of the latest one that is failing */
-    uint64_t invalid_jobs;    /* in a row that had an invalid result */
     /* about topics that refuse results */
     struct written_topic *topics; /* those that have taken a result, by name */
     uint32_t refused_jobs;        /* that wait with such a result */
-    uint32_t refused_first_jobs;  /* of these, first attempts */
     uint32_t failed_first_jobs;   /* first attempts that have failed at once for this reason since the last success */
     uint64_t success_ns;          /* when the latest job began whose results were all written; 0: there is none */
-    uint64_t probe_ns;            /* before this time, no job begins beyond the concurrency */
+};
+
+/* Of the jobs that wait because something may be down: queue_probe.c. */
+struct queue_probes {
+    uint32_t count;     /* since the last success */
+    uint64_t serial;    /* when the latest job began to wait */
+    uint64_t next_ns;   /* no probe begins before */
+    uint64_t return_ns; /* no suspended job is returned before */
 };
 
 /* About single jobs of a worker: queue_status.c. */
@@ -162,7 +170,8 @@ struct engine_queue {
     /* host->lock protects the rest */
     uint64_t now_ns;  /* the latest time that any thread has seen */
     uint64_t lock_ns;
-    uint64_t begun_ns; /* of the latest job */
+    uint64_t serial;       /* orders the times at which jobs begin to run or to wait, which may be equal by the clock */
+    uint64_t ended_serial; /* the highest of the jobs that the program has ended */
     uint64_t paused_until_ns;
     struct job *jobs; /* by place */
     struct list lists[JOB_STATES]; /* the longest in the state first */
@@ -182,6 +191,7 @@ struct engine_queue {
     uint64_t refused_ns;
     bool reaches_leader; /* of some assigned partition */
     struct queue_results results;
+    struct queue_probes probes;
     struct queue_reports reports;
     struct queue_totals totals;
 };
@@ -204,6 +214,7 @@ struct job *engine_queue_take(struct engine_queue *q, uint64_t now_ns);
 /* 0: the ends of all jobs since the last call are durable. ERR_TIMEOUT: some have no answer yet. */
 int engine_queue_flushed(struct engine_queue *q);
 void engine_queue_end(struct job *job, uint32_t type, const char *reason, uint32_t delay_ms);
+void engine_queue_suspend(struct job *job, const char *reason);
 /* Sends the ends of jobs and leaves the group. q->closed says when that is done. */
 void engine_queue_leave(struct engine_queue *q);
 

@@ -4,8 +4,9 @@
  * So every ready job can begin, and the backlog of a hot key waits in the log.
  *
  * A job begins only if it can be expected to finish: its lock is valid by the clock, and results are being written. As
- * soon as a result takes longer than usual, the jobs that wait for theirs count against the concurrency. So an outage
- * affects little more than the jobs that were running, and a fast handler still need not wait for each write.
+ * soon as a result takes longer than usual, the jobs that wait for theirs count against the concurrency, as suspended
+ * jobs always do. So an outage affects little more than the jobs that were running, and a fast handler still need not
+ * wait for each write.
  *
  * A crash costs an attempt of each record that the member holds. The leader marks the records that have been through
  * several crashes, and counts their attempt only once the member announces that it begins them. These suspects run in
@@ -51,10 +52,13 @@ uint32_t queue_free_slots(const struct engine_queue *q)
 {
     uint32_t used = q->counts[JOB_RUNNING];
 
+    if (q->counts[JOB_SUSPENDED] > 0 && !MUTANT(OUTAGE_WITHOUT_BACKOFF)) {
+        used += q->counts[JOB_SUSPENDED];
+    }
     if (!queue_results_are_prompt(q)) {
         used += q->counts[JOB_WRITING];
     }
-    if (used >= q->concurrency && queue_results_allow_probe(q)) {
+    if (used >= q->concurrency && queue_may_probe(q)) {
         return 1;
     }
     return q->concurrency - MIN(used, q->concurrency);
@@ -65,7 +69,9 @@ uint32_t queue_flow_room(const struct queue_node *node)
     const struct engine_queue *q = node->queue;
     uint64_t wanted = q->pace.per_second;
 
-    if (q->concurrency > 0) {
+    if (queue_is_stalled(q)) {
+        wanted = queue_may_probe(q) && q->counts[JOB_READY] == 0 ? queue_probe_reach(q) : 0;
+    } else if (q->concurrency > 0) {
         wanted = queue_free_slots(q) + wanted * WORKER_AHEAD_MS / 1000;
     }
     if (q->counts[JOB_READY] >= wanted || node->jobs >= q->max_jobs || q->waiting_bytes >= QUEUE_WAITING_MAX_BYTES) {
@@ -80,9 +86,9 @@ uint32_t queue_flow_room(const struct queue_node *node)
 
 /* ---- jobs that wait too long ------------------------------------------------------------------------------------- */
 
-static bool is_held_back(const struct engine_queue *q)
+static bool is_paused(const struct engine_queue *q)
 {
-    return q->now_ns < q->paused_until_ns || queue_results_hold_back(q);
+    return q->now_ns < q->paused_until_ns;
 }
 
 bool queue_flow_lock_is_valid(const struct job *job)
@@ -100,8 +106,11 @@ static bool has_waited_too_long(const struct job *job)
         return true;
     }
     if (q->concurrency > 0 && q->now_ns - job->since_ns > WORKER_WAIT_MAX_NS &&
-        (job->state == JOB_READY || is_held_back(q))) {
+        (job->state == JOB_READY || is_paused(q))) {
         return true;
+    }
+    if (job->state == JOB_READY && queue_is_stalled(q) && q->now_ns < q->probes.next_ns) {
+        return true; /* another worker may be able to run it */
     }
     /* Before the expiry costs an attempt. */
     return q->now_ns - job->fetched_ns >= q->max_hold_ms * NS_PER_MS && q->now_ns - job->renewed_ns > q->lock_ns / 2;
@@ -142,8 +151,7 @@ static bool program_hangs(const struct engine_queue *q)
 
 bool engine_queue_can_take(const struct engine_queue *q)
 {
-    if (q->counts[JOB_READY] == 0 || q->stopping || is_held_back(q) ||
-        (q->concurrency > 0 && queue_free_slots(q) == 0)) {
+    if (q->counts[JOB_READY] == 0 || q->stopping || is_paused(q) || (q->concurrency > 0 && queue_free_slots(q) == 0)) {
         return false;
     }
     /* Otherwise the next tick gives it up. */
@@ -159,7 +167,8 @@ struct job *engine_queue_take(struct engine_queue *q, uint64_t now_ns)
     if (engine_queue_can_take(q)) {
         job = list_entry(q->lists[JOB_READY].next, struct job, link);
         job->begun_ns = q->now_ns;
-        q->begun_ns = q->now_ns;
+        job->serial = ++q->serial;
+        q->probes.count += queue_is_stalled(q);
         queue_job_enter(job, JOB_RUNNING);
     }
     if (q->concurrency == 0 && job != NULL) {
@@ -179,7 +188,7 @@ static bool has_active_job(const struct engine_queue *q, bool only_isolated)
     for (int state = JOB_ANNOUNCED; state < JOB_STATES; state++) {
         list_for_each (pos, &q->lists[state]) {
             const struct job *job = list_entry(pos, struct job, link);
-            if ((job->isolation != 0 || !only_isolated) && state != JOB_DELAYED &&
+            if ((job->isolation != 0 || !only_isolated) && !job_is_set_aside(job) &&
                 (state == JOB_READY || q->now_ns - job->since_ns < ISOLATION_MAX_NS)) {
                 return true;
             }
@@ -212,7 +221,7 @@ static void isolate(struct engine_queue *q)
             queue_job_give_up(job);
         }
     }
-    if (!is_held_back(q) && (!has_active_job(q, false) || MUTANT(POISON_NOT_ISOLATED))) {
+    if (!is_paused(q) && (!has_active_job(q, false) || MUTANT(POISON_NOT_ISOLATED))) {
         announce_suspects(q);
     }
 }
@@ -233,5 +242,5 @@ bool queue_flow_schedule(struct engine_queue *q)
         isolate(q);
         return false;
     }
-    return !program_hangs(q) && !is_held_back(q);
+    return !program_hangs(q) && !is_paused(q);
 }

@@ -14,12 +14,19 @@ void queue_response_done(struct engine_queue *q); /* unlocks */
 
 /* ---- queue_job.c */
 
+/* The program has given it back, and the member still keeps its lock. */
+static inline bool job_is_set_aside(const struct job *job)
+{
+    return job->state == JOB_DELAYED || job->state == JOB_SUSPENDED;
+}
+
 /* Copies @data, which may be NULL, to *at, and advances that. */
 const void *queue_copy(uint8_t **at, const void *data, size_t size);
 /* Record number @n of @result has arrived. */
 void queue_job_receive(struct queue_node *node, const struct meta_topic *topic,
                        const Cairn__Native__QueuePartitionResult *result, size_t n, const struct record *record);
 void queue_job_enter(struct job *job, enum job_state state);
+void queue_job_run_again(struct job *job); /* a suspended one, ahead of the ready jobs */
 /* Its node's next call ends or renews it, unless one is under way for it. */
 void queue_job_post(struct job *job);
 void queue_job_unpost(struct job *job); /* the response to a call under way no longer concerns it */
@@ -33,6 +40,7 @@ void queue_job_lose_lock(struct job *job);
 /* For the jobs that the program has begun: those that are overdue, and those whose delay is over. */
 void queue_jobs_tick(struct engine_queue *q);
 uint32_t queue_overdue_jobs(const struct engine_queue *q); /* that are still running */
+bool queue_is_hung(const struct engine_queue *q);
 
 /* ---- queue_flow.c */
 
@@ -50,16 +58,22 @@ void queue_leaders_tick(struct engine_queue *q);
 void queue_leader_work(struct queue_node *node, bool may_fetch);
 void queue_leader_cancel(struct queue_node *node); /* its calls */
 
+/* ---- queue_probe.c */
+
+bool queue_is_stalled(const struct engine_queue *q); /* jobs that wait for a gateway or a topic fill the concurrency */
+bool queue_may_probe(const struct engine_queue *q);  /* one job may begin beyond the concurrency */
+uint32_t queue_probe_reach(const struct engine_queue *q); /* how many records to fetch for it */
+void queue_probes_note_wait(struct engine_queue *q);      /* a job has begun to wait */
+void queue_probes_note_success(const struct job *job);    /* it is accepted, and its results are written */
+void queue_probes_tick(struct engine_queue *q);
+
 /* ---- queue_results.c */
 
 void queue_results_tick(struct engine_queue *q);
 void queue_results_drop(struct job *job, bool only_withdrawn); /* the producer must not have them */
 void queue_results_free(struct engine_queue *q);
 void queue_results_count_end(const struct job *job);
-bool queue_results_allow_probe(const struct engine_queue *q); /* one job may begin beyond the concurrency */
-bool queue_results_are_prompt(const struct engine_queue *q);  /* none takes much longer than usual */
-bool queue_results_are_invalid(const struct engine_queue *q); /* those of all recent jobs */
-bool queue_results_hold_back(const struct engine_queue *q);   /* no job may begin */
+bool queue_results_are_prompt(const struct engine_queue *q); /* none takes much longer than usual */
 void queue_results_check(const struct engine_queue *q);
 
 /* ---- queue_status.c */

@@ -19,7 +19,7 @@ static void link_state(struct job *job, enum job_state state)
     list_push_back(&q->lists[state], &job->link);
     q->counts[state]++;
     job->node->jobs += state != JOB_ENDED;
-    if (state < JOB_RUNNING || state == JOB_DELAYED) {
+    if (state < JOB_RUNNING || job_is_set_aside(job)) {
         q->waiting_bytes += job->size_bytes;
     }
 }
@@ -32,7 +32,7 @@ static void unlink_state(struct job *job)
     list_remove(&job->link);
     q->counts[job->state]--;
     job->node->jobs -= job->state != JOB_ENDED;
-    if (job->state < JOB_RUNNING || job->state == JOB_DELAYED) {
+    if (job->state < JOB_RUNNING || job_is_set_aside(job)) {
         q->waiting_bytes -= job->size_bytes;
     }
 }
@@ -46,6 +46,33 @@ void queue_job_enter(struct job *job, enum job_state state)
     if (state == JOB_ANNOUNCED || state == JOB_ENDED) {
         queue_job_post(job);
     }
+}
+
+static void move_to_front(struct job *job)
+{
+    list_remove(&job->link);
+    list_push_front(&job->queue->lists[job->state], &job->link);
+}
+
+void queue_job_run_again(struct job *job)
+{
+    assert(job->state == JOB_SUSPENDED);
+    if (job->lock_lost || job->replaced || job->is_overdue) {
+        queue_job_enter(job, JOB_ENDED);
+        return;
+    }
+    unlink_state(job);
+    link_state(job, JOB_READY);
+    move_to_front(job);
+    job->queue->due = true;
+    job->fetched_ns = job->queue->now_ns; /* the handler gets all of max_hold_ms again */
+    job->outcome = JOB_OPEN;
+    job->instead_of_accept = JOB_OPEN;
+    job->has_written_result = false;
+    job->found_outage = false;
+    job->is_second_try = true;
+    free(job->ack.reason);
+    job->ack.reason = NULL;
 }
 
 void queue_job_post(struct job *job)
@@ -136,6 +163,17 @@ void queue_job_give_up(struct job *job)
     queue_job_enter(job, JOB_ENDED);
 }
 
+static void suspend(struct job *job)
+{
+    struct engine_queue *q = job->queue;
+
+    q->isolated -= job->isolation != 0; /* it has crashed nothing */
+    job->isolation = 0;
+    queue_probes_note_wait(q);
+    job->serial = q->serial;
+    queue_job_enter(job, JOB_SUSPENDED);
+}
+
 void queue_job_end_if_written(struct job *job)
 {
     if (job->state != JOB_WRITING || job->results > 0) {
@@ -146,7 +184,16 @@ void queue_job_end_if_written(struct job *job)
         job->outcome = job->instead_of_accept;
     }
     job->queue->totals.outcomes[job->outcome]++;
-    queue_job_enter(job, job->outcome == JOB_RETURN && job->ack.delay_ms > 0 ? JOB_DELAYED : JOB_ENDED);
+    if (job->outcome == JOB_ACCEPT) {
+        queue_probes_note_success(job);
+    }
+    if (job->found_outage) {
+        suspend(job);
+    } else if (job->outcome == JOB_RETURN && job->ack.delay_ms > 0) {
+        queue_job_enter(job, JOB_DELAYED);
+    } else {
+        queue_job_enter(job, JOB_ENDED);
+    }
 }
 
 void engine_queue_end(struct job *job, uint32_t type, const char *reason, uint32_t delay_ms)
@@ -165,9 +212,20 @@ void engine_queue_end(struct job *job, uint32_t type, const char *reason, uint32
         queue_results_drop(job, true);
     }
     job->queue->unsettled += job->outcome != JOB_RETURN;
+    job->queue->ended_serial = MAX(job->queue->ended_serial, job->serial);
     queue_flow_count_end(job->queue);
     queue_job_enter(job, JOB_WRITING);
     queue_job_end_if_written(job);
+}
+
+void engine_queue_suspend(struct job *job, const char *reason)
+{
+    if ((job->is_second_try && !MUTANT(OUTAGE_NEVER_CHARGED)) || MUTANT(OUTAGE_COSTS_ATTEMPT)) {
+        engine_queue_end(job, JOB_RELEASE, reason, 0);
+        return;
+    }
+    job->found_outage = true;
+    engine_queue_end(job, JOB_RETURN, reason, 0);
 }
 
 /* ---- jobs that take too long ------------------------------------------------------------------------------------- */
@@ -201,11 +259,22 @@ uint32_t queue_overdue_jobs(const struct engine_queue *q)
     return count;
 }
 
+/* With few keys, hung calls never fill the concurrency. But one hung call says little if later ones have ended. */
+bool queue_is_hung(const struct engine_queue *q)
+{
+    list_for_each (pos, &q->lists[JOB_RUNNING]) {
+        const struct job *job = list_entry(pos, struct job, link);
+        if (job->is_overdue && job->serial > q->ended_serial && !MUTANT(HUNG_NEEDS_ALL_SLOTS)) {
+            return true;
+        }
+    }
+    return queue_overdue_jobs(q) == q->concurrency;
+}
+
 /* A new job gets its place in the table. It stays if the program has it, or until the response to its end. */
 static void replace(struct job *job)
 {
-    if (job->state < JOB_RUNNING || job->state == JOB_DELAYED ||
-        (job->state == JOB_ENDED && job->ack.type == JOB_OPEN)) {
+    if (job->state < JOB_RUNNING || job_is_set_aside(job) || (job->state == JOB_ENDED && job->ack.type == JOB_OPEN)) {
         queue_job_settle(job, ERR_UNKNOWN_OUTCOME);
         return;
     }
@@ -243,6 +312,20 @@ static void end_replaced(struct job *job)
     queue_job_post(job);
 }
 
+/* @job is set aside. */
+static bool must_be_returned(const struct job *job)
+{
+    const struct engine_queue *q = job->queue;
+
+    if (q->stopping || has_reached_max_hold(job)) {
+        return true;
+    }
+    if (job->state == JOB_SUSPENDED) {
+        return job->lock_lost || job->replaced;
+    }
+    return q->now_ns - job->since_ns >= job->ack.delay_ms * NS_PER_MS;
+}
+
 void queue_jobs_tick(struct engine_queue *q)
 {
     for (int state = JOB_RUNNING; state < JOB_STATES; state++) {
@@ -250,8 +333,7 @@ void queue_jobs_tick(struct engine_queue *q)
             struct job *job = list_entry(pos, struct job, link);
             if (state == JOB_RUNNING) {
                 check_overdue(job);
-            } else if (state == JOB_DELAYED && (q->stopping || has_reached_max_hold(job) ||
-                                                q->now_ns - job->since_ns >= job->ack.delay_ms * NS_PER_MS)) {
+            } else if (job_is_set_aside(job) && must_be_returned(job)) {
                 queue_job_enter(job, JOB_ENDED);
             } else if (state == JOB_ENDED && job->replaced && job->ack.type == JOB_OPEN) {
                 end_replaced(job);
@@ -369,6 +451,9 @@ void queue_job_receive(struct queue_node *node, const struct meta_topic *topic,
         job->shown.attempt = result->attempts[n];
         job->shown.last = result->attempts[n] >= q->attempts;
         link_state(job, isolation != 0 ? JOB_SUSPECT : JOB_READY);
+        if (queue_is_stalled(q) && !MUTANT(PROBE_TAKES_NEXT_RECORD)) {
+            move_to_front(job);
+        }
     }
     if (isolation != 0) {
         q->isolated += job->isolation == 0;

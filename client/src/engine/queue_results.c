@@ -2,19 +2,10 @@
  *
  * The work of a job cannot be undone, so its results are kept and sent again for as long as the cause of their failure
  * may pass, and the job's lock is held. Without the lock, they could follow the results of the key's later records,
- * which another worker may have run. While a result is failing or overdue, no other job begins.
+ * which another worker may have run.
  *
- * A topic that refuses results (it is missing, forbidden, read-only or a full schedule) is an exception. It may concern
- * all jobs, or only one whose record names it, and only other jobs can show which. So such a job waits and counts
- * against the concurrency, and others still begin. If waiting jobs fill the concurrency, one more begins after each
- * pause, as a probe.
- *
- * At each such refusal, blame_job() decides whether the job's attempt fails or the job waits. A job has succeeded if it
- * has ended with all its results written. The attempt fails in two cases:
- * 1. A job that began after the result was made has succeeded, and the topic has taken no result since it was made.
- *    The topic then counts as one that has never taken a result.
- * 2. The topic has never taken a result from this worker, and any job has succeeded. Between two successes, this fails
- *    at most FAILED_FIRST_JOBS_MIN first attempts, or the concurrency if that is more. Later attempts have no limit. */
+ * A topic that refuses results (it is missing, forbidden, read-only or a full schedule) may concern all jobs, or only
+ * those whose records name it. Only other jobs can show which: see blame_job(), and queue_probe.c. */
 #include <assert.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -29,12 +20,6 @@
 #define RESULT_PROMPT_MAX_MS 100 /* however slow the cluster usually is */
 #define RESULT_JITTER_MS 10
 #define RESULT_RETRY_NS NS_PER_S
-/* After so many in a row, the topic may refuse every result, and only one job begins each second. */
-#define INVALID_JOBS_MAX 100
-/* So many jobs in a row, or the concurrency, may fail at once for topics that have never taken a result. */
-#define FAILED_FIRST_JOBS_MIN 10U
-#define PROBE_PAUSE_NS (10 * NS_PER_S) /* it doubles with each further job that is refused */
-#define PROBE_DOUBLINGS_MAX 5U
 
 struct written_topic {
     uint64_t written_ns; /* its latest result; 0: it has refused results since, while other topics took theirs */
@@ -49,7 +34,7 @@ struct job_result {
     uint64_t created_ns;
     size_t size_bytes;
     bool is_waiting;   /* to be sent again; otherwise the producer has it */
-    bool is_failing;   /* it has failed or is overdue, and stops the worker until it is written */
+    bool is_failing;   /* it has failed or is overdue, and was reported */
     bool is_refused;   /* by its topic: see concerns_one_topic() */
     bool is_withdrawn; /* the program was told that its topic is missing. It only waits for that, and is never sent */
     int32_t partition; /* of its last batch; -1: it was in none */
@@ -161,7 +146,6 @@ static void result_free(struct job_result *result)
 
     if (result->is_refused && --job->results_refused == 0) {
         job->queue->results.refused_jobs--;
-        job->queue->results.refused_first_jobs -= job->shown.attempt == 1;
     }
     job->results--;
     job->results_waiting -= result->is_waiting;
@@ -196,7 +180,7 @@ static void note_failure(const struct job_result *result, int error, const char 
     (void)snprintf(q->results.cause.text, sizeof q->results.cause.text, "%s", text);
 }
 
-static void stop_worker(struct job_result *result, int error, const char *text)
+static void await_cluster(struct job_result *result, int error, const char *text)
 {
     struct job *job = result->job;
 
@@ -205,7 +189,7 @@ static void stop_worker(struct job_result *result, int error, const char *text)
     result->is_failing = true;
     if (job->reported_error != error) {
         job->reported_error = error;
-        queue_report(job, error, "no job begins until its result can be written: %s", text);
+        queue_report(job, error, "no job begins in its place until its result can be written: %s", text);
     }
 }
 
@@ -216,7 +200,6 @@ void engine_queue_result_lost(struct job *job, int error, const char *text)
     bool is_final = concerns_one_record(error) && !job->queue->drops_rejected;
 
     job->queue->totals.failed_results++;
-    job->has_invalid_result = job->has_invalid_result || concerns_one_record(error);
     if (job->instead_of_accept == JOB_REJECT || (job->instead_of_accept == JOB_RELEASE && !is_final)) {
         return;
     }
@@ -227,16 +210,6 @@ void engine_queue_result_lost(struct job *job, int error, const char *text)
     if (job->reported_error != error) {
         queue_report(job, error, "its result has failed, so it is %s: %s", is_final ? "rejected" : "released", text);
     }
-}
-
-/* Later attempts do not lengthen the pause: after a restart, many bad records may come back before the first good one.
- */
-static uint64_t probe_pause_ns(const struct engine_queue *q)
-{
-    if (q->results.refused_first_jobs <= q->concurrency) {
-        return RESULT_RETRY_NS;
-    }
-    return PROBE_PAUSE_NS << MIN(q->results.refused_first_jobs - q->concurrency - 1, PROBE_DOUBLINGS_MAX);
 }
 
 /* The report waits for the second refusal, because other jobs may succeed until then. */
@@ -250,8 +223,7 @@ static void await_topic(struct job_result *result, int error, const char *text)
     result->is_failing = false;
     if (!result->is_refused && job->results_refused++ == 0) {
         q->results.refused_jobs++;
-        q->results.refused_first_jobs += job->shown.attempt == 1;
-        q->results.probe_ns = q->now_ns + probe_pause_ns(q);
+        queue_probes_note_wait(q);
     }
     if (result->is_refused && job->reported_error != error) {
         job->reported_error = error;
@@ -260,7 +232,9 @@ static void await_topic(struct job_result *result, int error, const char *text)
     result->is_refused = true;
 }
 
-/* The topic has refused @result. True: the attempt fails, in one of the two cases at the top of this file. */
+/* The topic has refused @result. True: the attempt fails, because a job that began later has written all its results to
+ * other topics. For a topic that has never taken a result, an earlier job is enough. But then the cause may still
+ * concern all new jobs, so only as many of them fail in a row as an outage would affect. */
 static bool blame_job(const struct job_result *result)
 {
     const struct job *job = result->job;
@@ -274,10 +248,8 @@ static bool blame_job(const struct job_result *result)
         }
         return true;
     }
-    /* An earlier success is enough for a topic that has never worked, unless many jobs in a row are refused. */
     if (written_ns != 0 || results->success_ns == 0 ||
-        (job->shown.attempt == 1 &&
-         results->failed_first_jobs >= MAX(job->queue->concurrency, FAILED_FIRST_JOBS_MIN))) {
+        (job->shown.attempt == 1 && results->failed_first_jobs >= job->queue->concurrency)) {
         return false;
     }
     results->failed_first_jobs += job->shown.attempt == 1;
@@ -320,7 +292,7 @@ static bool keep_or_lose(struct job_result *result, int error, const char *cause
     if (concerns_one_topic(error)) {
         await_topic(result, error, text);
     } else {
-        stop_worker(result, error, text);
+        await_cluster(result, error, text);
     }
     return true;
 }
@@ -486,7 +458,7 @@ static void find_overdue(struct engine_queue *q)
         if (!result->is_failing && result->job->results_refused == 0) {
             (void)snprintf(text, sizeof text, "send to %.60s: %.180s", result->record.topic,
                            producer_delay_cause(q->results.producer, result->record.topic));
-            stop_worker(result, ERR_TIMEOUT, text);
+            await_cluster(result, ERR_TIMEOUT, text);
         }
     }
 }
@@ -513,14 +485,6 @@ void queue_results_count_end(const struct job *job)
         results->success_ns = MAX(results->success_ns, job->begun_ns);
         results->failed_first_jobs = 0;
     }
-    if (job->outcome != JOB_ACCEPT) {
-        return;
-    }
-    if (job->has_invalid_result) {
-        results->invalid_jobs++;
-    } else if (job->instead_of_accept == JOB_OPEN) {
-        results->invalid_jobs = 0;
-    }
 }
 
 bool queue_results_are_prompt(const struct engine_queue *q)
@@ -539,25 +503,6 @@ bool queue_results_are_prompt(const struct engine_queue *q)
 
     return q->now_ns - oldest->created_ns < MIN(usual_ns, RESULT_PROMPT_MAX_MS * NS_PER_MS) ||
            MUTANT(WRITING_JOBS_UNBOUNDED);
-}
-
-bool queue_results_allow_probe(const struct engine_queue *q)
-{
-    return q->counts[JOB_RUNNING] == 0 && q->counts[JOB_WRITING] == q->results.refused_jobs &&
-           q->now_ns >= q->results.probe_ns;
-}
-
-bool queue_results_are_invalid(const struct engine_queue *q)
-{
-    return q->results.invalid_jobs >= INVALID_JOBS_MAX;
-}
-
-bool queue_results_hold_back(const struct engine_queue *q)
-{
-    if (q->results.failing > 0 && !MUTANT(JOBS_BEGIN_WITHOUT_RESULTS)) {
-        return true;
-    }
-    return queue_results_are_invalid(q) && q->now_ns - q->begun_ns < RESULT_RETRY_NS;
 }
 
 void queue_results_check(const struct engine_queue *q)

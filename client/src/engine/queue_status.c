@@ -161,15 +161,12 @@ enum cairn_worker_state engine_queue_state(const struct engine_queue *q, struct 
     if (q->results.failing > 0 || q->results.refused_jobs > 0) {
         return explain(why, CAIRN_WORKER_RESULTS_FAILING, q->results.cause.code, q->results.cause.text);
     }
-    if (queue_overdue_jobs(q) == q->concurrency) {
-        return explain(why, CAIRN_WORKER_HUNG, ERR_TIMEOUT, "all jobs have run for longer than max_hold_ms");
+    if (queue_is_hung(q)) {
+        return explain(why, CAIRN_WORKER_HUNG, ERR_TIMEOUT,
+                       "the handler has not ended a job after max_hold_ms, and makes no progress with others");
     }
     if (q->now_ns < q->paused_until_ns) {
         return explain(why, CAIRN_WORKER_PAUSED, 0, "the program has paused the worker");
-    }
-    if (queue_results_are_invalid(q)) {
-        return explain(why, CAIRN_WORKER_RESULTS_FAILING, ERR_INVALID_RECORD,
-                       "the results of all recent jobs were refused, so only one job begins each second");
     }
     if (q->refusal.code != 0 && q->now_ns - q->refused_ns < REFUSAL_RECENT_NS) {
         return explain(why, CAIRN_WORKER_UNAVAILABLE, q->refusal.code, q->refusal.text);
@@ -178,6 +175,10 @@ enum cairn_worker_state engine_queue_state(const struct engine_queue *q, struct 
         return explain(why, CAIRN_WORKER_UNAVAILABLE, ERR_LEADER_NOT_READY,
                        q->parts.count == 0 ? "the group has assigned no partition to the worker"
                                            : "no leader of the worker's partitions can be reached");
+    }
+    if (q->counts[JOB_SUSPENDED] > 0) {
+        const char *reason = list_entry(q->lists[JOB_SUSPENDED].prev, struct job, link)->ack.reason;
+        return explain(why, CAIRN_WORKER_BACKING_OFF, 0, reason != NULL ? reason : "the program has suspended a job");
     }
     if (q->isolated > 0) {
         return explain(why, CAIRN_WORKER_ISOLATING, 0, "jobs that may have crashed a worker run apart from others");

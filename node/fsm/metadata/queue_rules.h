@@ -34,6 +34,8 @@ struct queue_rules {
     bool adaptive; /* deliveries are sized to the member's speed */
     bool copies; /* dead letters have key, value and headers */
     bool retries;
+    bool start_is_unset; /* these two: see DescribeQueuesResponse */
+    bool rules_are_unset;
     struct queue_topic failed, retry, dead;
     struct queue_topic *external; /* dead-letter topics that the application writes */
     uint32_t n_external;

@@ -164,7 +164,10 @@ int main(int argc, char **argv)
     struct cairn_producer *transactional = open_producer("t");
 
     expect("pause", cairn_consumer_pause(consumers[count - 1], topic, 0), 0);
-    expect("queue", cairn_queue_open(client, "workers", &topic, 1, NULL, &queue, &error), 0);
+    options = cairn_options_new();
+    (void)cairn_options_set(options, "unprepared_group", "allow");
+    expect("queue", cairn_queue_open(client, "workers", &topic, 1, options, &queue, &error), 0);
+    cairn_options_free(options);
     expect("begin", cairn_producer_begin(transactional, WAIT_MS, &error), 0);
     cairn_producer_on_delivery(producer, on_delivery, NULL);
     await_test("ready");

@@ -70,9 +70,30 @@ static void bad_arguments_are_refused(void)
     expect(cairn_job_send(NULL, NULL), CAIRN_ERR_INVALID);
     expect(cairn_worker_close(NULL, 0), 0);
 
-    expect(open_worker("plain", hold, OPTIONS("order", "none", "threads", "1")), 0);
+    expect(open_worker("plain", hold, OPTIONS("order", "none", "unprepared_group", "allow", "threads", "1")), 0);
     expect(cairn_worker_run(worker, &error), CAIRN_ERR_GROUP_NOT_FOUND);
     expect(cairn_worker_close(worker, WAIT_MS), 0);
+}
+
+static void expect_queue(const char *group, const char *name, int code)
+{
+    struct cairn_queue *queue = NULL;
+
+    expect(cairn_queue_open(client, group, &name, 1, NULL, &queue, &error), code);
+    expect(cairn_queue_close(queue, WAIT_MS), 0);
+}
+
+static void a_group_must_be_prepared_or_have_chosen_each_default(void)
+{
+    expect(open_worker("new", hold, OPTIONS("order", "none")), CAIRN_ERR_CONFIG);
+    assert(strstr(error.text, "\"cairn group retries new on --from earliest\"") != NULL);
+    expect_queue("new", topic, CAIRN_ERR_CONFIG);
+    expect_queue("skips", topic, CAIRN_ERR_CONFIG);
+    expect_queue("uncommitted", topic, CAIRN_ERR_CONFIG);
+    expect_queue("drops", topic, CAIRN_ERR_CONFIG);
+    expect_queue("chosen", topic, 0);
+    expect_queue("successor", topic, 0); /* it has started only in this topic */
+    expect_queue("successor", "receipts", CAIRN_ERR_CONFIG);
 }
 
 static int dispatch(void)
@@ -161,7 +182,7 @@ static void send_invalid_result(void *arg, struct cairn_job *job)
 
 static void without_dead_letters_an_invalid_result_keeps_its_attempts(void)
 {
-    expect(open_worker("dropping", send_invalid_result, OPTIONS("order", "none")), 0);
+    expect(open_worker("dropping", send_invalid_result, OPTIONS("order", "none", "unprepared_group", "allow")), 0);
     await_stat(CAIRN_WORKER_ACCEPTED_TOTAL, JOBS - 1);
     expect((int)cairn_worker_stat(worker, CAIRN_WORKER_REJECTED_TOTAL), 0);
     await_stat(CAIRN_WORKER_RELEASED_TOTAL, DEFAULT_ATTEMPTS);
@@ -235,6 +256,35 @@ static void a_paused_worker_returns_jobs_and_counts_them(void)
     cairn_worker_stop(worker);
     expect(cairn_worker_state(worker, NULL), CAIRN_WORKER_STOPPING);
     expect(cairn_worker_close(worker, WAIT_MS), 0);
+}
+
+/* The group allows two attempts. The gateway is down for the first calls, and never takes record 0. */
+static void call_gateway(void *arg, struct cairn_job *job)
+{
+    (void)arg;
+    if (calls++ < 2 || job->record.offset == 0) {
+        cairn_job_suspend(job, "the gateway answers 503");
+    } else {
+        assert(job->attempt == 1);
+        (void)poll(NULL, 0, 20);
+        cairn_job_accept(job);
+    }
+}
+
+static void only_a_job_that_fails_beside_others_uses_its_attempts(void)
+{
+    struct cairn_producer *producer;
+
+    expect(open_worker("outage", call_gateway, OPTIONS("concurrency", "2")), 0);
+    expect(cairn_producer_open(client, NULL, &producer, &error), 0);
+    for (int ms = 0; ms < WAIT_MS && cairn_worker_stat(worker, CAIRN_WORKER_RELEASED_TOTAL) < 2; ms += 100) {
+        expect(cairn_producer_send(producer, &(struct cairn_message){.topic = topic}, &error), 0);
+        (void)poll(NULL, 0, 100);
+    }
+    await_stat(CAIRN_WORKER_RELEASED_TOTAL, 2);
+    expect(cairn_producer_close(producer, WAIT_MS), 0);
+    expect(cairn_worker_close(worker, WAIT_MS), 0);
+    cairn_job_suspend(NULL, NULL);
 }
 
 /* With the lines that the header shows. */
@@ -340,6 +390,7 @@ int main(int argc, char **argv)
     expect(cairn_client_open(argv[1], NULL, &client, &error), 0);
     expect(cairn_client_on_event(client, on_event, NULL), 0);
     bad_arguments_are_refused();
+    a_group_must_be_prepared_or_have_chosen_each_default();
     an_event_loop_ends_its_jobs_later();
     threads_send_results();
     a_missing_topic_is_reported_and_read_later();
@@ -349,6 +400,7 @@ int main(int argc, char **argv)
     a_job_waits_for_the_missing_topic_of_its_result();
     a_paused_worker_returns_jobs_and_counts_them();
     a_program_that_a_handler_starts_can_be_terminated();
+    only_a_job_that_fails_beside_others_uses_its_attempts();
     expect(cairn_client_close(client), 0);
     return 0;
 }

@@ -374,7 +374,7 @@ def moves(build_dir, _source, _bucket):
         write(side, "cards", Application(side).encode("cards"))
         read(side, "cards", 2)
 
-        side.run("group retries charging on")
+        side.run("group retries charging on --from earliest")
         side.run("config alter group.charging.retry.backoff.ms=100")
         message = fetch(side, "cards", 1)[0]
         for topic, count, final in ("charging.retry", 1, []), ("charging.retry", 2, []), ("dlq.charging", 1, ["1"]):

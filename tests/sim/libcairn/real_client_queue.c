@@ -1,6 +1,6 @@
 /* A worker that uses libcairn's queue: it takes a few jobs, holds them for a while, ends them and flushes. Now and then
- * it closes the queue with jobs still open, and opens another. While faults go on, it also returns jobs, pauses, is
- * frozen, crashes on some records, and has its results refused. The clerk's oracle judges what it is told. */
+ * it closes the queue with jobs still open, and opens another. While faults go on, it also returns and suspends jobs,
+ * pauses, is frozen, crashes on some records, and has its results refused. The clerk is its oracle. */
 #include <assert.h>
 #include <stdlib.h>
 #include <string.h>
@@ -68,7 +68,7 @@ static void on_changed(struct consumer_host *host)
 
     for (const struct job *job = m->queue.jobs; job != NULL; job = job->hh.next) {
         unsigned n = number_of(m, job);
-        if (job->state <= JOB_READY && m->seen_ns[n] != job->fetched_ns) {
+        if (job->state <= JOB_READY && !job->is_second_try && m->seen_ns[n] != job->fetched_ns) {
             m->seen_ns[n] = job->fetched_ns;
             clerk_handed_out(m->books, n, job->shown.attempt, m->asked_ns[job->node->id]);
         }
@@ -141,10 +141,14 @@ static void check_repeats(const struct real_queue *m)
     }
     const struct engine_queue *q = &m->queue;
     bool is_full = q->counts[JOB_RUNNING] + q->counts[JOB_WRITING] >= q->concurrency;
-    bool may_probe = q->counts[JOB_RUNNING] == 0 && q->now_ns >= q->results.probe_ns;
+    bool may_probe = q->counts[JOB_RUNNING] == 0 && q->now_ns >= q->probes.next_ns;
 
     if (m->results.is_refused && is_full && !may_probe && engine_queue_can_take(q)) {
         oracle_violation(m->books->w->oracle, "queues: libcairn would begin a job while its results are refused");
+    }
+    if (q->concurrency > 0 && q->counts[JOB_RUNNING] + q->counts[JOB_SUSPENDED] >= q->concurrency &&
+        q->now_ns < q->probes.next_ns && engine_queue_can_take(q)) {
+        oracle_violation(m->books->w->oracle, "queues: libcairn would begin a job although it must back off");
     }
 }
 
@@ -185,6 +189,11 @@ static void end_job(struct real_queue *m, struct taken *t)
         engine_queue_end(t->job, JOB_RETURN, NULL, (uint32_t)real_draw(m->driver.env, 0, 1) * 100);
         return;
     }
+    if (!t->job->is_second_try && happens(m, 8)) {
+        t->type = JOB_RETURN;
+        engine_queue_suspend(t->job, "down");
+        return;
+    }
     t->type = clerk_decide(m->books, t->n, t->attempt);
     if (has_results && t->type == JOB_REJECT) {
         real_results_send(&m->results, t->job, "", 1); /* an invalid result must have the same effect */
@@ -195,7 +204,11 @@ static void end_job(struct real_queue *m, struct taken *t)
     for (uint64_t i = has_results ? real_draw(m->driver.env, 0, 2) : 0; i > 0; i--) {
         real_results_send(&m->results, t->job, CLERK_RESULTS, 10);
     }
-    engine_queue_end(t->job, t->type, "failed", 0);
+    if (t->type == JOB_RELEASE && t->job->is_second_try) {
+        engine_queue_suspend(t->job, "failed"); /* this must have the same effect */
+    } else {
+        engine_queue_end(t->job, t->type, "failed", 0);
+    }
 }
 
 static void end(struct real_queue *m)

@@ -19,7 +19,8 @@
 
 #define WORKERS 2
 #define LIMIT_MS 300000
-#define ATTEMPTS 5 /* the default */
+#define CRASH_PAUSE_MS 10000 /* at most */
+#define ATTEMPTS 5           /* the default */
 
 static struct worker workers[WORKERS];
 
@@ -52,7 +53,7 @@ static void finish_within(uint64_t limit_ms)
         door_run(&d, 100);
         for (struct worker *w = workers; w < workers + WORKERS; w++) {
             if (w->restarts && has_exited(w)) {
-                worker_start(w);
+                worker_restart(w);
             }
         }
     }
@@ -202,6 +203,38 @@ static void poison_jobs_take_no_others_with_them(void **state)
     finish_within(LIMIT_MS);
 }
 
+static void many_poison_jobs_do_not_exhaust_the_restarts(void **state)
+{
+    set_config("group.g.share.session.timeout.ms", "6000");
+    create_backlog(PARTITIONS, 3, 2);
+    ledger.attempts_may_be_lost = true;
+    for (uint32_t i = 0; i < 2 * PARTITIONS; i++) {
+        ledger.payments[i % PARTITIONS][i].is_poison = true;
+        ledger.expected--;
+    }
+    workers[0].restarts = true;
+    finish_within(LIMIT_MS);
+}
+
+static void the_crashes_of_old_members_cause_no_pause(void **state)
+{
+    struct worker fleet[RESTARTS_MAX] = {0};
+
+    create_backlog(1, 3, 0);
+    for (unsigned i = 0; i < RESTARTS_MAX; i++) {
+        fleet[i].machine = sim_node_new(d.world, "fleet");
+        worker_start(&fleet[i]);
+    }
+    door_run(&d, 2 * CRASH_PAUSE_MS);
+    for (unsigned i = 0; i < RESTARTS_MAX; i++) {
+        sim_node_kill(fleet[i].machine, SIM_END_KILL);
+    }
+    write_records(&topic, 0, KEYS);
+    ledger.expected = ledger.offsets = KEYS;
+    worker_start(&workers[0]);
+    finish_within(4000);
+}
+
 static void a_job_whose_result_is_not_written_is_retried(void **state)
 {
     create_backlog(1, 3, 2);
@@ -318,26 +351,37 @@ static const struct payment *run_poison_job(void)
     return poison;
 }
 
-static void a_poison_job_backs_off_and_becomes_a_dead_letter(void **state)
+static void keep_dead_letters(void)
 {
-    Cairn__Native__DeadLettersRequest list = CAIRN__NATIVE__DEAD_LETTERS_REQUEST__INIT;
     struct uuid letters;
 
     assert_int_equal(door_create_topic(&d, "dlq.g", 1, 3, &letters), 0);
     set_topic_config("dlq.g", "errors.deadletterqueue.group.enable", "true");
     set_config("group.g.errors.deadletterqueue.topic.name", "dlq.g");
-    const struct payment *poison = run_poison_job();
-    assert_int_equal(poison->calls, 7);
-    assert_true(poison->crashes_ns[0] - poison->crashes_ns[1] >= 20000 * SIM_MS);
-    assert_true(poison->crashes_ns[1] - poison->crashes_ns[2] >= 16000 * SIM_MS);
-    assert_true(poison->crashes_ns[2] - poison->crashes_ns[3] < 8000 * SIM_MS); /* it was only one of the suspects */
+}
+
+static void assert_one_dead_letter(const char *reason)
+{
+    Cairn__Native__DeadLettersRequest list = CAIRN__NATIVE__DEAD_LETTERS_REQUEST__INIT;
+
     door_run(&d, 2000);
     list.group = TEXT("g");
     Cairn__Native__DeadLettersResponse *r =
         ask_node(1, CALL_DEAD_LETTERS, &list, &cairn__native__dead_letters_response__descriptor);
     assert_int_equal(r->n_letters, 1);
-    assert_non_null(strstr(r->letters[0]->reason, "crashed"));
+    assert_non_null(strstr(r->letters[0]->reason, reason));
     cairn__native__dead_letters_response__free_unpacked(r, NULL);
+}
+
+static void a_poison_job_backs_off_and_becomes_a_dead_letter(void **state)
+{
+    keep_dead_letters();
+    const struct payment *poison = run_poison_job();
+    assert_int_equal(poison->calls, 7);
+    assert_true(poison->crashes_ns[0] - poison->crashes_ns[1] >= 20000 * SIM_MS);
+    assert_true(poison->crashes_ns[1] - poison->crashes_ns[2] >= 16000 * SIM_MS);
+    assert_true(poison->crashes_ns[2] - poison->crashes_ns[3] < 8000 * SIM_MS); /* it was only one of the suspects */
+    assert_one_dead_letter("crashed");
 }
 
 static void a_poison_job_is_not_dropped_early(void **state)
@@ -368,6 +412,7 @@ static void leave_dead_members(void)
         door_run(&d, 500);
         sim_node_kill(workers[0].machine, SIM_END_KILL);
     }
+    door_run(&d, CRASH_PAUSE_MS);
 }
 
 static void write_one_record_per_key(void)
@@ -632,7 +677,7 @@ static void results_without_a_leader_stop_the_worker_for_longer_than_its_locks(v
 
     sim_node_kill(d.nodes[leader - 1].machine, SIM_END_KILL);
     door_run(&d, 15000);
-    assert_reported(ERR_TIMEOUT, "no job begins until its result can be written: send to r: ");
+    assert_reported(ERR_TIMEOUT, "no job begins in its place until its result can be written: send to r: ");
     door_run(&d, 45000);
     assert_in_range(ledger.calls, written, written + 2 * CONCURRENCY);
     assert_int_equal(worker_state(&workers[0]), CAIRN_WORKER_RESULTS_FAILING);
@@ -663,7 +708,7 @@ static void refused_results_wait_and_few_other_jobs_begin(void **state)
     ledger.refusal = ERR_TOPIC_FORBIDDEN;
     worker_start(&workers[0]);
     door_run(&d, 40000);
-    assert_int_equal(ledger.calls, CONCURRENCY + 3); /* after 1 s, 10 s and 20 s */
+    assert_int_equal(ledger.calls, CONCURRENCY + 5); /* after 1, 2, 4, 8 and 16 s */
     assert_int_equal(ledger.reports, ledger.calls);
     assert_reported(ERR_TOPIC_FORBIDDEN, "it waits until its result can be written");
     assert_int_equal(worker_stat(&workers[0], CAIRN_WORKER_WRITING_JOBS), ledger.calls);
@@ -722,7 +767,7 @@ static void only_a_job_with_all_its_results_disproves_an_outage(void **state)
     worker_start(&workers[0]);
     door_run(&d, 40000);
     assert_int_equal(worker_stat(&workers[0], CAIRN_WORKER_RELEASED_TOTAL), 0);
-    assert_in_range(worker_stat(&workers[0], CAIRN_WORKER_WRITING_JOBS), CONCURRENCY, CONCURRENCY + 3);
+    assert_in_range(worker_stat(&workers[0], CAIRN_WORKER_WRITING_JOBS), CONCURRENCY, CONCURRENCY + 5);
     assert_int_equal(worker_state(&workers[0]), CAIRN_WORKER_RESULTS_FAILING);
 }
 
@@ -775,6 +820,64 @@ static void a_topic_that_refuses_results_fails_only_the_jobs_that_name_it(void *
         assert_reported(refusals[i], "so it is released");
         assert_int_equal(worker_stat(&workers[0], CAIRN_WORKER_RELEASED_TOTAL), (i + 1) * ATTEMPTS);
     }
+}
+
+#define RUN 300 /* jobs of one tenant in a row */
+
+/* Each record has its own key. */
+static void create_run_between(uint32_t before, uint32_t after)
+{
+    set_config("group.g.share.delivery.count.limit", "24");
+    set_config("group.g.retry.backoff.ms", "1000");
+    create_backlog(1, 3, 0);
+    ledger.stride = ledger.offsets = before + RUN + after;
+    for (uint32_t offset = 0; offset < ledger.offsets; offset++) {
+        ledger.payments[0][offset].duration_ms = 20;
+    }
+    write_records(&topic, 0, ledger.offsets);
+}
+
+static bool has_accepted_100(void *worker)
+{
+    return worker_stat(worker, CAIRN_WORKER_ACCEPTED_TOTAL) == 100;
+}
+
+static void pass_a_tenant_without_a_topic(uint32_t before)
+{
+    create_run_between(before, 100 - before);
+    send_results(3, 10);
+    for (uint32_t offset = before; offset < before + RUN; offset++) {
+        ledger.payments[0][offset].is_misrouted = true;
+    }
+    worker_start(&workers[0]);
+    assert_true(door_until(&d, has_accepted_100, &workers[0], 15000));
+}
+
+static void a_tenant_without_a_topic_does_not_stop_the_others(void **state)
+{
+    pass_a_tenant_without_a_topic(10);
+}
+
+static void a_tenant_without_a_topic_does_not_stop_a_new_worker(void **state)
+{
+    pass_a_tenant_without_a_topic(0);
+}
+
+static void few_jobs_are_repeated_if_all_move_to_a_missing_topic(void **state)
+{
+    unsigned begun = 0;
+
+    create_run_between(10, 0);
+    send_results(3, 10);
+    for (uint32_t offset = 10; offset < ledger.offsets; offset++) {
+        ledger.payments[0][offset].is_misrouted = true;
+    }
+    worker_start(&workers[0]);
+    door_run(&d, 60000);
+    for (uint32_t offset = 10; offset < ledger.offsets; offset++) {
+        begun += ledger.payments[0][offset].calls > 0;
+    }
+    assert_in_range(begun, CONCURRENCY, 5 * CONCURRENCY);
 }
 
 static void allow_repeats(void)
@@ -862,25 +965,6 @@ static void an_invalid_result_rejects_only_its_own_job(void **state)
     assert_reported(ERR_BATCH_TOO_BIG, "offset 14: its result has failed, so it is rejected");
     assert_int_equal(worker_stat(&workers[0], CAIRN_WORKER_REJECTED_TOTAL), 1);
     assert_int_equal(worker_stat(&workers[0], CAIRN_WORKER_ACCEPTED_TOTAL), ledger.expected - 1);
-}
-
-static bool has_failing_results(void *worker)
-{
-    return worker_state(worker) == CAIRN_WORKER_RESULTS_FAILING;
-}
-
-static void only_invalid_results_slow_the_worker_down(void **state)
-{
-    create_backlog(1, 3, 20);
-    send_results(3, 5000);
-    worker_start(&workers[0]);
-    assert_true(door_until(&d, has_failing_results, &workers[0], LIMIT_MS));
-    uint32_t calls = ledger.calls;
-
-    door_run(&d, 10000);
-    assert_in_range(ledger.calls - calls, 5, 10);
-    set_topic_config("r", "max.message.bytes", "100000");
-    finish_within(20000);
 }
 
 static void jobs_begin_although_a_fetch_takes_longer_than_their_locks(void **state)
@@ -995,10 +1079,35 @@ static void the_late_acceptance_of_a_slow_job_ends_its_retries(void **state)
     assert_int_equal(ledger.payments[0][0].calls, 2);
 }
 
-static void a_circuit_breaker_uses_no_attempts(void **state)
+static void a_worker_is_hung_if_its_few_keys_hang(void **state)
+{
+    for (unsigned offset = 0; offset < CONCURRENCY / 2; offset++) {
+        ledger.payments[0][offset].hangs = UINT32_MAX;
+    }
+    create_backlog(1, 3, 0);
+    write_records(&topic, 0, CONCURRENCY / 2);
+    worker_start(&workers[0]);
+    worker_set_max_hold(&workers[0], 3000);
+    run_until_set(&ledger.payments[0][0].running);
+    door_run(&d, 2500);
+    assert_int_equal(worker_state(&workers[0]), CAIRN_WORKER_TAKING);
+    door_run(&d, 1000);
+    assert_int_equal(worker_state(&workers[0]), CAIRN_WORKER_HUNG);
+}
+
+static void one_hung_job_among_others_is_no_hung_worker(void **state)
+{
+    ledger.payments[0][3].hangs = UINT32_MAX;
+    start_with_short_hold();
+    door_run(&d, 20000);
+    assert_int_equal(worker_stat(&workers[0], CAIRN_WORKER_OVERDUE_JOBS), 1);
+    assert_int_not_equal(worker_state(&workers[0]), CAIRN_WORKER_HUNG);
+}
+
+static void a_pause_uses_no_attempts(void **state)
 {
     create_backlog(1, 3, 3);
-    ledger.gateway_down_ms = 5000;
+    ledger.pause_ms = 5000;
     worker_start(&workers[0]);
     run_until_set(&ledger.payments[0][0].running);
     door_run(&d, 3000);
@@ -1006,7 +1115,7 @@ static void a_circuit_breaker_uses_no_attempts(void **state)
     assert_int_equal(leader_queue()->counts[QUEUE_LOCKED], 0);
     door_run(&d, 37000);
     assert_in_range(ledger.calls, (ATTEMPTS + 1) * CONCURRENCY, 8 * CONCURRENCY);
-    ledger.gateway_down_ms = 0;
+    ledger.pause_ms = 0;
     finish_within(8000);
     assert_int_equal(ledger.reports, 0);
 }
@@ -1024,6 +1133,155 @@ static void a_returned_job_waits_for_its_delay_without_a_slot(void **state)
     finish_within(4000);
 }
 
+/* ---- a gateway that is down -------------------------------------------------------------------------------------- */
+
+/* With one attempt, any job that the outage is charged to would be missing at the end. */
+static void an_outage_uses_no_attempts_and_few_calls(void **state)
+{
+    set_config("group.g.share.delivery.count.limit", "1");
+    create_backlog(PARTITIONS, 3, 5);
+    worker_start(&workers[0]);
+    worker_set_max_hold(&workers[0], 100000);
+    run_until_set(&ledger.payments[0][KEYS].running);
+    uint32_t calls = ledger.calls;
+
+    ledger.gateway_is_down = true;
+    door_run(&d, 30000);
+    move_leader();
+    door_run(&d, 30000);
+    assert_in_range(ledger.calls - calls, 5, CONCURRENCY + 12);
+    assert_int_equal(worker_state(&workers[0]), CAIRN_WORKER_BACKING_OFF);
+    door_run(&d, 90000);
+    ledger.gateway_is_down = false;
+    finish_within(20000);
+    assert_int_equal(worker_stat(&workers[0], CAIRN_WORKER_RELEASED_TOTAL), 0);
+    assert_int_equal(ledger.reports, 0);
+}
+
+static void an_outage_ends_although_no_other_key_is_left(void **state)
+{
+    set_config("group.g.share.order", "partition");
+    create_backlog(1, 3, 1);
+    ledger.stride = 1;
+    ledger.gateway_is_down = true;
+    worker_start(&workers[0]);
+    door_run(&d, 60000);
+    assert_in_range(ledger.calls, 5, 12);
+    ledger.gateway_is_down = false;
+    finish_within(15000);
+    assert_int_equal(ledger.payments[0][0].attempt, 1);
+}
+
+static void a_worker_that_stops_returns_its_suspended_jobs(void **state)
+{
+    create_backlog(1, 3, 1);
+    ledger.gateway_is_down = true;
+    worker_start(&workers[0]);
+    door_run(&d, 5000);
+    stop_worker(&workers[0]);
+    ledger.gateway_is_down = false;
+    worker_start(&workers[1]);
+    finish_within(3000);
+}
+
+static void a_job_that_the_gateway_always_declines_becomes_a_dead_letter(void **state)
+{
+    keep_dead_letters();
+    create_backlog(1, 3, 30);
+    ledger.payments[0][3].is_declined = true;
+    ledger.expected--;
+    worker_start(&workers[0]);
+    finish_within(20000);
+    assert_int_equal(ledger.payments[0][3].calls, 2 * ATTEMPTS);
+    assert_one_dead_letter("the gateway is down");
+}
+
+static void a_run_of_declined_jobs_does_not_stop_the_others(void **state)
+{
+    create_run_between(0, 100);
+    for (uint32_t offset = 0; offset < RUN; offset++) {
+        ledger.payments[0][offset].is_declined = true;
+    }
+    worker_start(&workers[0]);
+    assert_true(door_until(&d, has_accepted_100, &workers[0], 15000));
+}
+
+/* ---- redriven letters -------------------------------------------------------------------------------------------- */
+
+/* The first record of each key is redriven while the second one of the key 0 runs. Each letter fails once. */
+static void redrive_beside_slow_jobs(void)
+{
+    Cairn__Native__DeadLettersRequest redrive = CAIRN__NATIVE__DEAD_LETTERS_REQUEST__INIT;
+    struct uuid retries;
+
+    keep_dead_letters();
+    set_config("group.g.retry.backoff.ms", "1000");
+    assert_int_equal(door_create_topic(&d, "g.retry", 1, 3, &retries), 0);
+    set_topic_config("g.retry", "errors.deadletterqueue.group.enable", "true");
+    create_backlog(1, 3, 4);
+    for (unsigned key = 0; key < KEYS; key++) {
+        ledger.payments[0][key].is_rejected = true;
+        ledger.payments[0][KEYS + key].duration_ms = 6000 + (500 * key);
+        ledger.letters[key] = (struct payment){.duration_ms = 2000, .failures = 1};
+    }
+    ledger.expected += KEYS;
+    ledger.reads_retries = true;
+    worker_start(&workers[0]);
+    worker_start(&workers[1]);
+    run_until_set(&ledger.payments[0][KEYS].running);
+    door_run(&d, 2000);
+    redrive.group = TEXT("g");
+    redrive.action = LETTERS_REDRIVE;
+    assert_int_equal(access_call(admin, CALL_DEAD_LETTERS, &redrive.base), 0);
+}
+
+static bool has_no_reservations(void *unused)
+{
+    return leader_queue()->n_reservations == 0;
+}
+
+static void a_redriven_letter_waits_for_its_key_under_new_leaders(void **state)
+{
+    redrive_beside_slow_jobs();
+    door_run(&d, 1000);
+    assert_int_equal(leader_queue()->n_reservations, KEYS);
+    move_leader();
+    for (unsigned id = 1; id <= d.n; id++) {
+        restart_node(id);
+    }
+    finish_within(30000);
+    assert_true(door_until(&d, has_no_reservations, NULL, 1000));
+}
+
+static void new_records_wait_for_a_redriven_letter(void **state)
+{
+    redrive_beside_slow_jobs();
+    run_until_set(&ledger.letters[0].running);
+    write_records(&topic, 0, KEYS);
+    ledger.offsets += KEYS;
+    ledger.expected += KEYS;
+    move_leader();
+    finish_within(30000);
+}
+
+static void a_redriven_letter_waits_for_its_partition(void **state)
+{
+    set_config("group.g.share.order", "partition");
+    ledger.stride = 1;
+    redrive_beside_slow_jobs();
+    finish_within(LIMIT_MS);
+}
+
+static void a_deleted_retry_topic_frees_the_reserved_keys(void **state)
+{
+    redrive_beside_slow_jobs();
+    door_run(&d, 1000);
+    assert_int_equal(leader_queue()->n_reservations, KEYS);
+    assert_int_equal(door_delete_topic(&d, "g.retry"), 0);
+    ledger.expected -= KEYS;
+    finish_within(20000);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup_current, teardown)
 
 /* sim_worker [SEED TEST] */
@@ -1035,6 +1293,8 @@ int main(int argc, char **argv)
         TEST(a_restart_of_the_only_replica_repeats_nothing),
         TEST(a_killed_worker_repeats_only_unacknowledged_jobs),
         TEST(poison_jobs_take_no_others_with_them),
+        TEST(many_poison_jobs_do_not_exhaust_the_restarts),
+        TEST(the_crashes_of_old_members_cause_no_pause),
         TEST(a_job_whose_result_is_not_written_is_retried),
         TEST(a_partition_can_be_kept_in_order),
         TEST(last_attempts_survive_a_crash),
@@ -1064,11 +1324,13 @@ int main(int argc, char **argv)
         TEST(only_a_job_with_all_its_results_disproves_an_outage),
         TEST(an_overdue_job_with_a_missing_topic_does_not_stop_the_fetches),
         TEST(a_topic_that_refuses_results_fails_only_the_jobs_that_name_it),
+        TEST(a_tenant_without_a_topic_does_not_stop_the_others),
+        TEST(a_tenant_without_a_topic_does_not_stop_a_new_worker),
+        TEST(few_jobs_are_repeated_if_all_move_to_a_missing_topic),
         TEST(a_worker_that_was_cut_off_writes_no_stale_result),
         TEST(the_result_of_an_overdue_job_is_dropped_when_its_lock_has_ended),
         TEST(results_outlast_an_outage_of_the_cluster),
         TEST(an_invalid_result_rejects_only_its_own_job),
-        TEST(only_invalid_results_slow_the_worker_down),
         TEST(idle_workers_with_short_locks_begin_each_job_at_once),
         TEST(jobs_begin_although_a_fetch_takes_longer_than_their_locks),
         TEST(a_worker_that_is_stopped_during_a_fetch_begins_no_expired_job),
@@ -1077,8 +1339,19 @@ int main(int argc, char **argv)
         TEST(a_job_that_hangs_is_reported_and_called_again),
         TEST(a_record_that_always_hangs_leaves_slots_for_others),
         TEST(the_late_acceptance_of_a_slow_job_ends_its_retries),
-        TEST(a_circuit_breaker_uses_no_attempts),
+        TEST(a_worker_is_hung_if_its_few_keys_hang),
+        TEST(one_hung_job_among_others_is_no_hung_worker),
+        TEST(a_pause_uses_no_attempts),
         TEST(a_returned_job_waits_for_its_delay_without_a_slot),
+        TEST(an_outage_uses_no_attempts_and_few_calls),
+        TEST(an_outage_ends_although_no_other_key_is_left),
+        TEST(a_worker_that_stops_returns_its_suspended_jobs),
+        TEST(a_job_that_the_gateway_always_declines_becomes_a_dead_letter),
+        TEST(a_run_of_declined_jobs_does_not_stop_the_others),
+        TEST(a_redriven_letter_waits_for_its_key_under_new_leaders),
+        TEST(new_records_wait_for_a_redriven_letter),
+        TEST(a_redriven_letter_waits_for_its_partition),
+        TEST(a_deleted_retry_topic_frees_the_reserved_keys),
     };
 
     if (argc == 3) {
