@@ -117,7 +117,10 @@ void config_change_audit(struct service *s, const struct service_context *ctx, s
 
 void service_free_admin(struct service *s)
 {
-    while (!list_empty(&s->admin->config_notes)) {
-        note_free(list_entry(s->admin->config_notes.next, struct config_note, link));
+    struct list *notes = &s->admin->config_notes;
+
+    for (struct list *pos = notes->next, *next; pos != notes; pos = next) {
+        next = pos->next;
+        note_free(list_entry(pos, struct config_note, link));
     }
 }
