@@ -268,11 +268,15 @@ static void fill_params(struct program *p)
         .session_timeout_min_ms = (int32_t)c->group_session_timeout_min_ms,
         .session_timeout_max_ms = (int32_t)c->group_session_timeout_max_ms,
         .initial_delay_ms = (int32_t)c->group_initial_delay_ms,
-        .offset_retention_ms = (int64_t)c->offsets_retention_minutes * 60000,
-        .expire_every_ms = (uint32_t)MIN(CONSUMER_EXPIRE_EVERY_MS, (uint64_t)c->offsets_retention_minutes * 60000 / 4),
+        .offset_retention_ms = CONSUMER_OFFSETS_KEPT_FOREVER,
+        .expire_every_ms = CONSUMER_EXPIRE_EVERY_MS,
         .members_max = c->group_members_max,
         .topology_bytes_max = c->memory_max_bytes / STREAMS_MEMORY_DIVISOR,
     };
+    if (c->offsets_retention_minutes > 0) {
+        p->groups.offset_retention_ms = (int64_t)c->offsets_retention_minutes * 60000;
+        p->groups.expire_every_ms = (uint32_t)MIN(CONSUMER_EXPIRE_EVERY_MS, p->groups.offset_retention_ms / 4);
+    }
     n->control = (struct control_params){
         .cluster.data_dir = c->data_dir,
         .cluster.log_dirs = c->log_dirs.items,

@@ -16,6 +16,7 @@
 #include "node/fsm/metadata/metadata_changes.h"
 #include "node/fsm/metadata/metadata_restore_job.h"
 #include "node/fsm/metadata/partition_hold.h"
+#include "node/fsm/metadata/queue_rules.h"
 #include "node/fsm/metadata/producer_ids.h"
 #include "node/fsm/metadata/topic_config.h"
 #include "node/shard/shard_map.h"
@@ -378,7 +379,7 @@ static bool settings_equal(const struct partition_settings *a, const struct part
     return a->message_max_bytes == b->message_max_bytes && retention_equal(&a->retention, &b->retention) &&
            memcmp(&a->delay, &b->delay, sizeof a->delay) == 0 && once_rule_equal(&a->once, &b->once) &&
            a->follow_goal == b->follow_goal && a->hold.list_id == b->hold.list_id &&
-           a->hold.max_bytes == b->hold.max_bytes && a->reversal == b->reversal &&
+           a->hold.max_bytes == b->hold.max_bytes && a->unfinished == b->unfinished && a->reversal == b->reversal &&
            memcmp(&a->tier, &b->tier, sizeof a->tier) == 0 && schedule_rules_equal(&a->schedule, &b->schedule) &&
            a->producer_expiry_ms == b->producer_expiry_ms && a->held == b->held && a->codec == b->codec &&
            a->topic_deleted == b->topic_deleted && memcmp(&a->compaction, &b->compaction, sizeof a->compaction) == 0;
@@ -407,6 +408,7 @@ static struct partition_settings settings_of(const struct control *c, const stru
         .retention = retention_of(t, &rules),
         .delay = deletion_delay_rules(t),
         .hold = rules.hold,
+        .unfinished = queue_unfinished_hold(t),
         .tier = rules.tier,
         .compaction = rules.compaction,
         .once = rules.once,

@@ -140,7 +140,7 @@ static void surveyed(struct service_survey *survey)
         finish(m);
         return;
     }
-    m->lag = (struct service_lag){.all = true, .done = on_lag};
+    m->lag = (struct service_lag){.all = true, .monitors = true, .done = on_lag};
     service_lag(m->service, &m->ctx, &m->lag);
 }
 

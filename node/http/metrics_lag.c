@@ -28,6 +28,9 @@ static int64_t value_of(enum lag_value which, const struct service_lag_part *par
 
     for (const struct service_lag_part *p = parts; p < parts + n; p++) {
         int64_t value = which == LAG_OFFSET ? p->offset : which == LAG_RECORDS ? p->lag : p->lag_ms;
+        if (p->dormant) {
+            continue;
+        }
         if (which != LAG_OFFSET && (p->error != 0 || value < 0)) {
             return -1;
         }

@@ -2,6 +2,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include "node/fsm/metadata/topic_config.h"
 #include "node/fsm/txn/txns.h"
@@ -310,7 +311,7 @@ struct kafka_config *kafka_broker_configs(struct kafka_request *r, uint32_t *n)
     add_number(&l, "node.id", TOPIC_CONFIG_INT, KAFKA_SOURCE_STATIC_BROKER, node);
     add_number(&l, "socket.request.max.bytes", TOPIC_CONFIG_INT, KAFKA_SOURCE_DEFAULT, KAFKA_REQUEST_MAX_BYTES);
     add_number(&l, "offsets.retention.minutes", TOPIC_CONFIG_INT, KAFKA_SOURCE_STATIC_BROKER,
-               settings->groups.offset_retention_ms / 60000);
+               MIN(settings->groups.offset_retention_ms / 60000, INT32_MAX));
     add_number(&l, "offsets.retention.check.interval.ms", TOPIC_CONFIG_LONG, KAFKA_SOURCE_DEFAULT,
                settings->groups.expire_every_ms);
     add_cluster_settings(&l);

@@ -46,6 +46,7 @@ static Cairn__Native__LagStatus *fill_status(const struct lag_verdict *v, Cairn_
     to->stalled_ms = v->stalled_ms;
     to->loss_in_ms = v->loss_in_ms;
     to->lost_records = v->lost;
+    to->lost_is_lower_bound = v->lost_at_least;
     to->waits_for_transaction = v->waits_for_transaction;
     return to;
 }

@@ -287,6 +287,7 @@ void service_fetch_begin(struct service *s, const struct service_context *ctx, s
     limits->max_bytes = service_quota_limit(s, ctx, QUOTA_FETCH, MIN(asked, allowed));
     limits->min_bytes = MAX(MIN(f->min_bytes, limits->max_bytes), 1);
     limits->share_bytes = MAX(limits->max_bytes / MAX(parts, 1), SERVICE_FETCH_SHARE_MIN_BYTES);
+    limits->reader = (uint32_t)service_hash_client(ctx->address);
     limits->stable = f->stable;
     limits->drop_aborted = f->drop_aborted;
     if (parts > MANY_PARTS && limits->max_bytes >= DISK_SHARE_BYTES) {

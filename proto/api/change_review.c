@@ -107,6 +107,9 @@ static const char *judge(const struct topic_change *c, enum loss_rule rule, cons
     case LOSS_FEWER_HOLDERS:
         deletes = has_all(policy, "delete") && !has_all(to, from);
         break;
+    case LOSS_ENDS_HOLD:
+        deletes = has_all(policy, "delete") && strcmp(from, "true") == 0;
+        break;
     case LOSS_COMPACTS_MORE:
         compacts = has_all(policy, "compact") && is_lower(from, to);
         break;

@@ -17,6 +17,7 @@ enum loss_rule {
     LOSS_RETAINS_LESS,    /* a lower limit, with the policy "delete" */
     LOSS_BY_TIMESTAMP,    /* it becomes true, with the policy "delete" and a retention.ms */
     LOSS_FEWER_HOLDERS,   /* the list loses a word, with the policy "delete" */
+    LOSS_ENDS_HOLD,       /* it was true, with the policy "delete" */
     LOSS_COMPACTS_MORE,   /* a lower limit, with the policy "compact" */
     LOSS_COMPACTS_SOONER, /* likewise, but compaction would remove the same records later */
     LOSS_ENDS_TIERING,    /* it was true */

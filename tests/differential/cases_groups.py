@@ -108,6 +108,7 @@ def classic_groups(s):
         9,
         **commit("classic", "joined", member_id=member, generation_id_or_member_epoch=0),
     )
+    s.ask("an empty partition", "OffsetFetch", 9, **committed("classic", "joined"))
     s.ask("from outside", "OffsetCommit", 9, **commit("classic", "joined"))
     s.ask("subscribed", "OffsetDelete", group_id="classic", topics=[{"name": "joined", "partitions": [{}]}])
     s.ask("with members", "DeleteGroups", groups_names=["classic"])

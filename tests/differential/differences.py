@@ -110,6 +110,9 @@ DELIBERATE = {
         "coordinators: FindCoordinator odd keys/coordinators//*",
         "committed_offsets: OffsetCommit empty group id/*: 0 -> 24",
     ],
+    "the topic's empty partitions get an offset too": [
+        "*: OffsetFetch an empty partition/*/partitions/1/committed_offset: -1 -> 0"
+    ],
     "A heartbeat for a group that does not exist fails with `UNKNOWN_MEMBER_ID`": [
         "consumer_groups: ConsumerGroupHeartbeat unknown group/error_code: 69 -> 25"
     ],

@@ -50,7 +50,8 @@ static void print_partitions(struct cli *cli, const struct cairn_group_lag *lag,
 
         lag_cells_fill(p, &cells);
         if (status != NULL) {
-            (void)snprintf(lost, sizeof lost, "%lld", (long long)status->lost_records);
+            (void)snprintf(lost, sizeof lost, "%lld%s", (long long)status->lost_records,
+                           status->lost_is_lower_bound ? "+" : "");
         }
         table_add(t, p->topic, cells.partition, cells.committed, cells.end, cells.lag, cells.behind,
                   lag_status_text(status != NULL ? status->status : NULL, words),
@@ -192,15 +193,17 @@ const struct command command_group_lag = {
     .operands = "NAME",
     .examples = "  cairn group lag billing\n  cairn group lag billing --watch\n  cairn group lag billing --json\n"
                 "  cairn group lag billing --acknowledge\n",
-    .notes = "BEHIND is the age of the oldest record that the group has not processed. LOSS IN is the time until "
-             "retention may delete that record. LOST counts the records that were deleted unread, until you "
-             "acknowledge them. The line Account adds the records that wait for another attempt, the open dead letters "
-             "and the dropped records, if there are any; it is also shown for a deleted group. COMMITTED is 'none' for "
-             "a partition that the group reads and has not committed. Its "
-             "lag counts from the log start, as for a consumer with auto.offset.reset=earliest. Exits with 1 if the "
-             "lag of a partition is not known, for example because it has no leader, and for a group that has no "
-             "members and never committed, because its topics are unknown. Topics that you may not describe are left "
-             "out with a warning; the exit code is then 1 only if no topic remains.",
+    .notes =
+        "BEHIND is the age of the oldest record that the group has not processed. LOSS IN is the time until "
+        "retention may delete that record. LOST counts the records that were deleted unread, or skipped after that, "
+        "until you acknowledge them; a + marks a lower bound. The line Account adds the records that wait for another "
+        "attempt, the open dead letters "
+        "and the dropped records, if there are any; it is also shown for a deleted group. COMMITTED is 'none' for "
+        "a partition that the group reads and has not committed. Its "
+        "lag counts from the log start, as for a consumer with auto.offset.reset=earliest. Exits with 1 if the "
+        "lag of a partition is not known, for example because it has no leader, and for a group that has no "
+        "members and never committed, because its topics are unknown. Topics that you may not describe are left "
+        "out with a warning; the exit code is then 1 only if no topic remains.",
     .args = lag_args,
     .run = run_lag,
 };

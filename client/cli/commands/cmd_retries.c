@@ -432,7 +432,7 @@ const struct command command_group_retries = {
                 "  cairn group retries charging on --order key --from-group old-charging --attempts 10\n"
                 "  cairn group retries billing\n",
     .notes = "It works for consumer groups and share groups, even before they exist. The defaults cover a one-hour "
-             "outage. With on, it creates the topics GROUP.failed, GROUP.retry and dlq.GROUP, which keep records for "
+             "outage. With on, it creates the topics GROUP.failed, GROUP.retry and dlq.GROUP, which keep finished records for "
              "30 days. With off, the topics stay, and the attempts and delays are saved for the next on, as "
              "group.GROUP:saved.*. "
              "--from and --from-group do not move a group that has already started. Without them, a new group starts at "

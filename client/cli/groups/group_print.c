@@ -208,6 +208,9 @@ void lag_status_print(struct cli *cli, const struct cairn_group_lag *lag)
         printf("Deleted before the group committed them: %lld record%s. To clear this count, add --acknowledge to "
                "\"cairn group lag\".\n",
                (long long)lost, lost == 1 ? "" : "s");
+        if (status->lost_is_lower_bound) {
+            printf("That is a lower bound. It includes the records that a consumer then skipped, as far as known.\n");
+        }
     }
     for (size_t i = 0; i < group->n_alarms; i++) {
         printf("%s%s%s", i == 0 ? "Warnings: " : ", ", escaped(group->alarms[i]), i + 1 == group->n_alarms ? "\n" : "");

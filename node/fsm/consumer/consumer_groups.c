@@ -118,6 +118,7 @@ int groups_add_item(struct consumer_groups *f, const char *id, struct consumer_g
     g->protocol = blob_text("");
     g->leader = blob_text("");
     g->empty_since_ms = f->age.ms;
+    g->created_ms = f->age.ms;
     item->reset_ms = f->removed_reset_ms[groups_removed_slot(id)];
     if (g->id == NULL || g->protocol_type == NULL || g->protocol == NULL || g->leader == NULL) {
         free_item(item);

@@ -24,6 +24,7 @@ extern const struct fsm_kind consumer_groups_kind;
 /* The import round of an offset in a restored copy of a topic that the group also has the original of. A consumer that
  * asks for the partition gets it. But it is not listed, and so is no lag, until the group commits there. */
 #define CONSUMER_ROUND_UNLISTED UINT64_MAX
+#define CONSUMER_ROUND_START 1 /* start offsets are stored as imports, which replace no commit of a client */
 
 struct consumer_offset {
     struct uuid topic;
@@ -37,6 +38,9 @@ struct consumer_offset {
     /* The largest recent jump, timed like @commit_ms. It may be a reset after records were deleted unread. It is only a
      * hint for the lag monitor: snapshots and digests leave it out. */
     struct offset_jump jump;
+    /* The group has run without reading this topic, CONSUMER_DORMANT_MS after the commit. It is only a hint for the lag
+     * monitor: digests leave it out, and release 0.8.0 ignores it. */
+    bool abandoned;
 };
 
 /* How far a group has come since members were removed for a replaced topic. */
@@ -65,6 +69,7 @@ struct saved_group {
     /* It can end that time early. It is only a hint for the coordinator: snapshots and digests leave it out. */
     enum restart_stage restart_stage;
     int64_t empty_since_ms;
+    int64_t created_ms; /* a hint for surplus_groups.c, which digests leave out. 0: before release 0.9.0 */
     uint32_t uptime_hours; /* the length of its present or last period with members, as the lag monitor has seen it */
     uint32_t n_members;
     struct consumer_member *members;
@@ -99,6 +104,8 @@ uint32_t consumer_groups_count(const struct consumer_groups *f);
 bool consumer_groups_can_expire(const struct consumer_groups *f); /* it has something that goes at a certain age */
 const struct consumer_offset *consumer_groups_offset(const struct saved_group *g, const struct uuid *topic,
                                                      int32_t partition);
+/* When @g last committed or lost its last member, by consumer_groups_time(). It visits all its offsets. */
+int64_t consumer_groups_active_ms(const struct saved_group *g);
 /* Fills in @out if the group @id has an offset in the partition. Returns the entry time of its last reset, or 0. The
  * deletion or expiry of offsets counts as a reset, so the group need not exist. */
 int64_t consumer_groups_history(const struct consumer_groups *f, const char *id, const struct uuid *topic,

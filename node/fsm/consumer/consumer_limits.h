@@ -10,11 +10,12 @@
 #define CONSUMER_SHORT_NAME_MAX 249          /* bytes: topic names, and the beginning of a member id */
 #define CONSUMER_MEMBER_ID_MAX 320 /* bytes: client or instance id (cut if too long), '-', a uuid */
 #define CONSUMER_GROUPS_MAX 20000u /* consumer groups per coordinator */
+#define CONSUMER_GROUPS_KEPT 15000u /* above this number, stopped groups are deleted (surplus_groups.c) */
 /* When a coordinator has this many groups, the clients on one host may create CONSUMER_NEW_GROUPS_MAX more at once, and
- * then one per interval. Committed offsets keep a group for a week. In this time, one host cannot use up the rest. */
-#define CONSUMER_GROUPS_CROWDED (CONSUMER_GROUPS_MAX / 2)
+ * then one per interval. A group may stay for CONSUMER_DORMANT_MS. In this time, one host cannot use up the rest. */
+#define CONSUMER_GROUPS_CROWDED 16000u
 #define CONSUMER_NEW_GROUPS_MAX 1000u
-#define CONSUMER_NEW_GROUP_EVERY_MS 120000u
+#define CONSUMER_NEW_GROUP_EVERY_MS 240000u
 #define CONSUMER_HOSTS 256         /* counters for this; hosts are told apart by a hash */
 #define CONSUMER_MEMBERS_MAX 2000u /* members per group, and as many ids that were given out and not used yet */
 #define CONSUMER_PROTOCOLS_MAX 64u /* per member */
@@ -49,8 +50,9 @@
 #define CONSUMER_REBALANCE_TIMEOUT_MAX_MS 86400000 /* longest timeout of a member; longer ones are cut */
 #define CONSUMER_INITIAL_DELAY_MS 3000             /* group.initial.rebalance.delay.ms */
 #define CONSUMER_NEW_MEMBER_JOIN_MS 300000 /* longest wait of a new member's join; by then its client may be gone */
-#define CONSUMER_OFFSET_RETENTION_MS (7LL * 24 * 3600 * 1000) /* offsets.retention.minutes */
-#define CONSUMER_EXPIRE_EVERY_MS 600000                       /* offsets.retention.check.interval.ms */
+#define CONSUMER_OFFSETS_KEPT_FOREVER INT64_MAX /* without offsets.retention.minutes */
+#define CONSUMER_EXPIRE_EVERY_MS 600000         /* offsets.retention.check.interval.ms */
+#define CONSUMER_DORMANT_MS 604800000           /* offsets that are unused for so long leave metrics and warnings */
 #define CONSUMER_ENDED_KEPT_MS 3600000 /* how long the number of an ended transaction is remembered */
 #define CONSUMER_JUMP_KEPT_MS 60000    /* how long a jump of an offset is preferred to smaller ones */
 #define CONSUMER_SAVE_RETRY_MS 50 /* delay before a save is tried again after a full queue refused it */

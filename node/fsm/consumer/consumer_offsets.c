@@ -2,6 +2,7 @@
 #include <assert.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include "node/fsm/consumer/consumer_state.h"
 #include "proto/base/crc32c.h"
@@ -320,6 +321,7 @@ int groups_restore_offset(struct saved_item *item, const Cairn__State__ConsumerO
         *out = find_offset(item, &topic, from->offset->partition);
         (*out)->superseded = from->superseded;
         (*out)->offset.import_round = from->import_round;
+        (*out)->offset.abandoned = from->abandoned;
         (*out)->history.offsets[COMMIT_NEWEST] = from->offset->offset; /* older snapshots have no history */
         for (size_t i = 0; i < COMMITS_STORED && i < from->n_history_offsets && i < from->n_history_ms; i++) {
             (*out)->history.offsets[i] = from->history_offsets[i];
@@ -348,6 +350,14 @@ void groups_apply_forget(struct consumer_groups *f, const Cairn__Command__Consum
             delete_commit(f, item, o, reply);
         }
     }
+    for (size_t i = 0; i < c->n_abandoned; i++) {
+        struct uuid topic = {{0}};
+        (void)topic_id(&c->abandoned[i]->topic_id, &topic);
+        struct offset_item *o = find_offset(item, &topic, c->abandoned[i]->partition);
+        if (o != NULL) {
+            o->offset.abandoned = true;
+        }
+    }
 }
 
 /* If a group has or had members, its offsets expire one retention time after the last member left. If it only commits
@@ -360,6 +370,9 @@ static bool expired(const struct saved_group *g, const struct consumer_offset *o
     }
     if (g->protocol_type->size > 0 && g->empty_since_ms > since) {
         since = g->empty_since_ms;
+    }
+    if (now_ms - since >= CONSUMER_DORMANT_MS && MUTANT(ABSENT_OFFSETS_EXPIRE)) {
+        return true;
     }
     return now_ms - since >= retention_ms || (now_ms - since >= 3600000 && MUTANT(OFFSETS_EXPIRE_EARLY));
 }
@@ -450,6 +463,16 @@ const struct consumer_offset *consumer_groups_offset(const struct saved_group *g
 {
     const struct offset_item *o = find_offset(saved_item_of(g), topic, partition);
     return o == NULL ? NULL : &o->offset;
+}
+
+int64_t consumer_groups_active_ms(const struct saved_group *g)
+{
+    int64_t active_ms = g->empty_since_ms;
+
+    for (const struct offset_item *o = saved_item_of(g)->offsets; o != NULL; o = o->hh.next) {
+        active_ms = MAX(active_ms, o->offset.commit_ms);
+    }
+    return active_ms;
 }
 
 int64_t consumer_groups_history(const struct consumer_groups *f, const char *id, const struct uuid *topic,

@@ -88,6 +88,7 @@ static int put_group(const struct consumer_groups *f, const struct saved_group *
     group.generation = g->generation;
     group.assigned = g->assigned;
     group.empty_since_ms = g->empty_since_ms;
+    group.created_ms = g->created_ms;
     group.uptime_hours = g->uptime_hours;
     group.members = g->n_members;
     group.managed = g->managed;
@@ -157,6 +158,7 @@ static int put_offset(const struct consumer_groups *f, const struct consumer_off
     kept.commit_ms = o->commit_ms;
     kept.expire_ms = o->expire_ms;
     kept.import_round = o->import_round;
+    kept.abandoned = o->abandoned;
     struct commit_history history = offset_item_of(o)->history;
     kept.history_offsets = history.offsets;
     kept.history_ms = history.times_ms;
@@ -379,6 +381,7 @@ static int take_group(struct consumer_groups *f, struct restore *r, const Cairn_
     g->restart_revision = from->restart_revision;
     g->restart_end_ms = from->restart_end_ms;
     g->empty_since_ms = from->empty_since_ms;
+    g->created_ms = from->created_ms;
     g->uptime_hours = from->uptime_hours;
     if (groups_replace_text(&g->protocol_type, from->protocol_type) != 0 ||
         groups_replace_text(&g->protocol, from->protocol) != 0 || groups_replace_text(&g->leader, from->leader) != 0 ||

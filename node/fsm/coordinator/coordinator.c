@@ -12,7 +12,7 @@ void coordinator_config_default(struct coordinator_config *config)
         .session_timeout_min_ms = CONSUMER_SESSION_TIMEOUT_MIN_MS,
         .session_timeout_max_ms = CONSUMER_SESSION_TIMEOUT_MAX_MS,
         .initial_delay_ms = CONSUMER_INITIAL_DELAY_MS,
-        .offset_retention_ms = CONSUMER_OFFSET_RETENTION_MS,
+        .offset_retention_ms = CONSUMER_OFFSETS_KEPT_FOREVER,
         .expire_every_ms = CONSUMER_EXPIRE_EVERY_MS,
         .members_max = CONSUMER_MEMBERS_MAX,
         .topology_bytes_max = UINT64_MAX,
@@ -82,6 +82,7 @@ bool coordinator_begin(struct coordinator *c, uint64_t now_ms, struct coordinato
         return false;
     }
     c->now_ms = now_ms;
+    request->has_surplus = consumer_groups_count(c->fsm) > CONSUMER_GROUPS_KEPT;
     if (request->revision != 0) { /* its sender knows the metadata */
         c->migration = request->migration;
     }

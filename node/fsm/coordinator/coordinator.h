@@ -74,6 +74,7 @@ struct coordinator_request {
     uint8_t verb;     /* enum coordinator_verb, set by the call that submits */
     uint32_t host;    /* a hash of the client's host; 0: no limit for new groups */
     int error;        /* answer: err.h */
+    bool has_surplus; /* answer: the coordinator has more than CONSUMER_GROUPS_KEPT groups */
     uint8_t migration; /* COORDINATOR_NO_UPGRADE and COORDINATOR_NO_DOWNGRADE */
     uint64_t revision; /* of the caller's metadata */
     struct topic_table replaced; /* the topics that have taken their names over from others. Borrowed; may be empty */
@@ -228,6 +229,7 @@ struct coordinator_part {
     int64_t offset;       /* fetch: -1: nothing committed */
     struct offset_jump jump; /* fetch with @all and @unchecked; timed by the wall clock */
     bool imported;           /* the same: no client has committed the offset here */
+    bool abandoned;          /* the same: the group has long gone on without this partition */
     const void *metadata; /* commit; NULL is stored as empty */
     uint32_t metadata_size;
     struct blob *metadata_out; /* fetch; NULL: nothing committed */
@@ -280,6 +282,7 @@ struct coordinator_activity {
     bool managed;
     bool not_ready;       /* a streams group whose topics let no task run */
     bool commits_alone;   /* the last commit came from a consumer that is no member */
+    bool dormant;         /* see struct coordinator_listed */
     uint32_t uptime_hours;
     int64_t commit_stamp; /* changes with each commit */
     int64_t active_ms;    /* wall clock: its last commit, or when its last member left */
@@ -357,9 +360,13 @@ struct coordinator_listed {
     struct blob *protocol_type;
     enum coordinator_state state;
     bool managed;
+    /* It has been stopped for CONSUMER_DORMANT_MS, and is neither watched nor a share group. */
+    bool dormant;
+    int64_t stopped_ms; /* with @surplus: for how long */
 };
 struct coordinator_list {
     struct coordinator_request request;
+    bool surplus;    /* list only the groups that should be deleted now, to keep the coordinator below its limit */
     uint32_t states; /* bits 1 << enum coordinator_state; 0: all */
     /* answer */
     struct coordinator_listed *groups;
@@ -383,7 +390,7 @@ struct coordinator_config {
     int32_t session_timeout_min_ms;
     int32_t session_timeout_max_ms;
     int32_t initial_delay_ms;
-    int64_t offset_retention_ms;
+    int64_t offset_retention_ms; /* or CONSUMER_OFFSETS_KEPT_FOREVER */
     uint32_t expire_every_ms; /* how often a coordinator looks for expired offsets */
     uint32_t members_max; /* group.max.size */
     uint64_t topology_bytes_max; /* no new streams group begins once coordinator_topology_bytes() has reached it */
@@ -441,8 +448,8 @@ struct coordinator_name_change {
 void coordinator_names_changed(struct coordinator *c, uint64_t index, struct coordinator_name_change *changes,
                                uint32_t n);
 /* KIP-211: delete a consumer group's offsets of topics that no member subscribes to, once the retention time has passed
- * since the last commit. Subscriptions contain topic names, which only the caller knows: it passes all @topics, sorted
- * by id. Best effort: call it again from time to time. */
+ * since the last commit, and mark them as abandoned after CONSUMER_DORMANT_MS. Subscriptions contain topic names, which
+ * only the caller knows: it passes all @topics, sorted by id. Best effort: call it again from time to time. */
 struct coordinator_topic {
     struct uuid id;
     char name[CONSUMER_SHORT_NAME_MAX + 1];

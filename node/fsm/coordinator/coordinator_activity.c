@@ -3,15 +3,27 @@
 #include <sys/param.h>
 
 #include "node/fsm/coordinator/streams.h"
+#include "node/fsm/coordinator/watched_groups.h"
+#include "proto/base/mutant.h"
+
+bool group_is_dormant(const struct coordinator *c, const struct saved_group *g)
+{
+    return g->n_members == 0 && !consumer_is_share(g->managed, g->protocol_type) &&
+           consumer_groups_time(c->fsm) - consumer_groups_active_ms(g) >= CONSUMER_DORMANT_MS &&
+           !watched_groups_has(c->watched, g->id->data) && !MUTANT(ABSENT_GROUP_WARNS);
+}
 
 static void fill_saved(const struct consumer_groups *fsm, const struct saved_group *saved, struct coordinator_fetch *f)
 {
     struct coordinator_activity *a = &f->activity;
     const struct consumer_offset *o = NULL;
     int64_t to_wall_ms = consumer_groups_entry_time(fsm) - consumer_groups_time(fsm);
+    int64_t active_ms = consumer_groups_active_ms(saved);
 
     for (uint32_t i = 0; i < f->n_parts && (o = consumer_groups_listed_next(saved, o)) != NULL; i++) {
         f->parts[i].imported = o->import_round != 0;
+        /* Without members, only the commits tell what a group still reads. */
+        f->parts[i].abandoned = o->abandoned || (!f->by_members && active_ms - o->commit_ms >= CONSUMER_DORMANT_MS);
         f->parts[i].jump = o->jump;
         f->parts[i].jump.at_ms += to_wall_ms;
         a->commit_stamp = MAX(a->commit_stamp, o->commit_ms);
@@ -21,13 +33,14 @@ static void fill_saved(const struct consumer_groups *fsm, const struct saved_gro
     a->uptime_hours = saved->uptime_hours;
 }
 
-int coordinator_fill_activity(const struct consumer_groups *fsm, const struct saved_group *saved,
-                              const struct live_group *g, struct coordinator_fetch *f)
+int coordinator_fill_activity(const struct coordinator *c, const struct saved_group *saved, const struct live_group *g,
+                              struct coordinator_fetch *f)
 {
     struct coordinator_activity *a = &f->activity;
 
     if (saved != NULL) {
-        fill_saved(fsm, saved, f);
+        fill_saved(c->fsm, saved, f);
+        a->dormant = g == NULL && group_is_dormant(c, saved);
     }
     if (g == NULL || g->n_members == 0) {
         return 0;

@@ -107,11 +107,11 @@ void coordinator_describe(struct coordinator *c, uint64_t now_ms, struct coordin
 }
 
 static void list_one(struct coordinator_list *l, struct blob *id, struct blob *type, bool managed,
-                     enum coordinator_state state)
+                     enum coordinator_state state, bool dormant)
 {
     if (l->states == 0 || (l->states & (1u << state)) != 0) {
         l->groups[l->n_groups++] = (struct coordinator_listed){
-            .id = blob_acquire(id), .protocol_type = blob_acquire(type), .state = state, .managed = managed};
+            .id = blob_acquire(id), .protocol_type = blob_acquire(type), .state = state, .managed = managed, .dormant = dormant};
     }
 }
 
@@ -129,8 +129,13 @@ void coordinator_list(struct coordinator *c, uint64_t now_ms, struct coordinator
         coordinator_end(c, NULL);
         return;
     }
+    if (l->surplus) {
+        coordinator_answer(c, NULL, &l->request, coordinator_list_surplus(c, l));
+        coordinator_end(c, NULL);
+        return;
+    }
     for (const struct live_group *g = c->groups; g != NULL; g = g->hh.next) {
-        list_one(l, g->id, g->protocol_type, g->managed, managed_state(g));
+        list_one(l, g->id, g->protocol_type, g->managed, managed_state(g), false);
     }
     list_for_each (pos, consumer_groups_groups(c->fsm)) {
         const struct saved_group *saved = list_entry(pos, struct saved_group, link);
@@ -138,7 +143,7 @@ void coordinator_list(struct coordinator *c, uint64_t now_ms, struct coordinator
         HASH_FIND(hh, c->groups, saved->id->data, saved->id->size, g);
         if (g == NULL) {
             list_one(l, saved->id, saved->protocol_type, saved->managed,
-                     saved->n_members == 0 ? COORDINATOR_EMPTY : COORDINATOR_STABLE);
+                     saved->n_members == 0 ? COORDINATOR_EMPTY : COORDINATOR_STABLE, group_is_dormant(c, saved));
         }
     }
     coordinator_answer(c, NULL, &l->request, 0);

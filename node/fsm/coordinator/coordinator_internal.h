@@ -262,8 +262,14 @@ bool managed_means_old_topic(const struct coordinator *c, const struct live_memb
 /* ---- coordinator_activity.c ------------------------------------------------------------------------------------- */
 
 /* After f->parts has all offsets. @saved and @g may be NULL. Errors: ERR_NOMEM. */
-int coordinator_fill_activity(const struct consumer_groups *fsm, const struct saved_group *saved,
-                              const struct live_group *g, struct coordinator_fetch *f) MUST_USE;
+int coordinator_fill_activity(const struct coordinator *c, const struct saved_group *saved, const struct live_group *g,
+                              struct coordinator_fetch *f) MUST_USE;
 void coordinator_activity_release(struct coordinator_activity *a);
+bool group_is_dormant(const struct coordinator *c, const struct saved_group *g); /* see struct coordinator_listed */
+
+/* ---- surplus_groups.c ------------------------------------------------------------------------------------------- */
+
+/* Fills in l->groups, which has room for all groups. Errors: ERR_NOMEM. */
+int coordinator_list_surplus(const struct coordinator *c, struct coordinator_list *l) MUST_USE;
 
 #endif

@@ -374,7 +374,7 @@ void coordinator_fetch_confirmed(struct coordinator *c, struct coordinator_fetch
     }
     f->activity.losses = f->all && saved != NULL ? blob_acquire(saved->losses) : NULL;
     coordinator_answer(c, NULL, &f->request,
-                       f->all && f->unchecked ? coordinator_fill_activity(c->fsm, saved, g, f) : 0);
+                       f->all && f->unchecked ? coordinator_fill_activity(c, saved, g, f) : 0);
 }
 
 static bool subscribed(const struct live_group *g, const char *topic)
@@ -398,8 +398,9 @@ static bool subscribed(const struct live_group *g, const char *topic)
     return false;
 }
 
-/* @request is answered when the proposal ends. NULL: nobody waits for it. */
-static int propose_forget(struct coordinator *c, const struct coordinator_forget *r, uint32_t n,
+/* @request is answered when the proposal ends. NULL: nobody waits for it. With @only_marks, the offsets stay, and are
+ * marked as abandoned. */
+static int propose_forget(struct coordinator *c, const struct coordinator_forget *r, uint32_t n, bool only_marks,
                           struct coordinator_request *request)
 {
     Cairn__Command__ConsumerGroupCommand command = CAIRN__COMMAND__CONSUMER_GROUP_COMMAND__INIT;
@@ -421,6 +422,11 @@ static int propose_forget(struct coordinator *c, const struct coordinator_forget
     }
     forget.group = unconst(r->group);
     forget.partitions = pointers;
+    if (only_marks) {
+        forget.abandoned = pointers;
+        forget.n_abandoned = forget.n_partitions;
+        forget.n_partitions = 0;
+    }
     command.kind_case = CAIRN__COMMAND__CONSUMER_GROUP_COMMAND__KIND_FORGET;
     command.forget = &forget;
     rv = 0;
@@ -459,7 +465,7 @@ void coordinator_forget(struct coordinator *c, uint64_t now_ms, struct coordinat
         n += r->parts[i].error == 0;
     }
     if (rv == 0 && n > 0) {
-        rv = propose_forget(c, r, n, &r->request);
+        rv = propose_forget(c, r, n, false, &r->request);
     }
     if (rv != 0 || n == 0) {
         coordinator_answer(c, g, &r->request, rv);
@@ -587,17 +593,29 @@ static bool is_kept(const struct coordinator *c, const char *group, const struct
     return !c->kept.known;
 }
 
+static bool is_due(const struct coordinator *c, const struct consumer_offset *o, bool only_marks)
+{
+    int64_t now_ms = consumer_groups_time(c->fsm);
+
+    if (only_marks) {
+        return !o->abandoned && now_ms - o->commit_ms >= CONSUMER_DORMANT_MS;
+    }
+    if (o->expire_ms >= 0) {
+        return now_ms >= o->expire_ms;
+    }
+    return now_ms - o->commit_ms >= c->config.offset_retention_ms;
+}
+
 static bool is_unread(const struct coordinator *c, const struct live_group *g, const struct consumer_offset *o,
                       const struct coordinator_topic *topics, uint32_t n)
 {
-    int64_t end_ms = o->expire_ms >= 0 ? o->expire_ms : o->commit_ms + c->config.offset_retention_ms;
-    const char *name = consumer_groups_time(c->fsm) < end_ms ? NULL : name_of(topics, n, &o->topic);
+    const char *name = name_of(topics, n, &o->topic);
     return name != NULL && !subscribed(g, name) && !is_kept(c, g->id->data, &o->topic) &&
            !consumer_groups_is_pending(c->fsm, g->id->data, &o->topic, o->partition);
 }
 
 static void expire_unread_of(struct coordinator *c, const struct live_group *g, const struct coordinator_topic *topics,
-                             uint32_t n)
+                             uint32_t n, bool only_marks)
 {
     const struct saved_group *saved = consumer_groups_find(c->fsm, g->id->data);
     const struct consumer_offset *o = NULL;
@@ -606,7 +624,7 @@ static void expire_unread_of(struct coordinator *c, const struct live_group *g, 
         return;
     }
     while ((o = consumer_groups_offset_next(saved, o)) != NULL && forget.n_parts < CONSUMER_COMMIT_OFFSETS_MAX) {
-        if (!is_unread(c, g, o, topics, n)) {
+        if (!is_due(c, o, only_marks) || !is_unread(c, g, o, topics, n)) {
             continue;
         }
         if (forget.parts == NULL) {
@@ -618,7 +636,7 @@ static void expire_unread_of(struct coordinator *c, const struct live_group *g, 
         forget.parts[forget.n_parts++] = (struct coordinator_part){.topic = o->topic, .partition = o->partition};
     }
     if (forget.n_parts > 0 && !is_committing(c, forget.group)) {
-        (void)propose_forget(c, &forget, forget.n_parts, NULL); /* the next call tries again */
+        (void)propose_forget(c, &forget, forget.n_parts, only_marks, NULL); /* the next call tries again */
     }
     free(forget.parts);
 }
@@ -630,7 +648,8 @@ void coordinator_expire_unread(struct coordinator *c, const struct coordinator_t
     }
     for (const struct live_group *g = c->groups; g != NULL; g = g->hh.next) {
         if (managed_state(g) == COORDINATOR_STABLE && reads_topics(g->managed, g->protocol_type)) {
-            expire_unread_of(c, g, topics, n);
+            expire_unread_of(c, g, topics, n, false);
+            expire_unread_of(c, g, topics, n, true);
         }
     }
 }

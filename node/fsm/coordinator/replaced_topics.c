@@ -13,8 +13,6 @@
 #include "node/fsm/coordinator/streams.h"
 #include "proto/base/mutant.h"
 
-#define START_ROUND 1 /* start offsets are stored as imports, which replace no commit of a client */
-
 /* Its partitions of the topics in c->replaced; those of other topics may have the nil id. The caller releases *out. */
 static int partitions_held(const struct coordinator *c, const struct live_member *m, struct blob **out)
 {
@@ -28,7 +26,7 @@ bool group_has_committed(const struct saved_group *g, const struct uuid *topic)
 {
     for (const struct consumer_offset *o = consumer_groups_offset_next(g, NULL); o != NULL;
          o = consumer_groups_offset_next(g, o)) {
-        bool is_start = o->import_round == START_ROUND && o->offset == 0;
+        bool is_start = o->import_round == CONSUMER_ROUND_START && o->offset == 0;
         if (uuid_equal(&o->topic, topic) && !is_start) {
             return true;
         }
@@ -52,7 +50,7 @@ void group_commit_start(struct coordinator *c, const struct saved_group *g, stru
             import.offsets[import.n_offsets++] = &offsets[i];
         }
         import.group = g->id->data;
-        import.round = START_ROUND;
+        import.round = CONSUMER_ROUND_START;
         command.kind_case = CAIRN__COMMAND__CONSUMER_GROUP_COMMAND__KIND_IMPORT_OFFSETS;
         command.import_offsets = &import;
         coordinator_propose_quietly(c, &command);

@@ -134,6 +134,13 @@ struct retention_hold {
     int64_t max_bytes; /* that a partition keeps for them, beyond what retention keeps */
 };
 
+/* What retention keeps in a topic for retries or dead letters (retention.hold.unfinished). */
+enum unfinished_hold {
+    UNFINISHED_EXPIRE,    /* nothing: it is an ordinary topic, or its owner has said so */
+    UNFINISHED_IN_QUEUES, /* open dead letters, and the reports in GROUP.failed that wait */
+    UNFINISHED_RETRIES    /* it is GROUP.retry: what that group has not read */
+};
+
 /* The effect of a topic's configs on writing and deleting its records. Derived from the configs. */
 struct metadata_topic_rules {
     bool compacts; /* each record needs a key */

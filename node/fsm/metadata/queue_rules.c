@@ -218,6 +218,20 @@ const struct metadata_topic *queue_retry_topic(const struct metadata_fsm *m, con
     return queue_usable_topic(m, name);
 }
 
+enum unfinished_hold queue_unfinished_hold(const struct metadata_topic *t)
+{
+    const char *suffix = strrchr(t->name, '.');
+
+    if (strcmp(metadata_topic_config(t, "errors.deadletterqueue.group.enable"), "true") != 0 ||
+        strcmp(metadata_topic_config(t, "retention.hold.unfinished"), "true") != 0) {
+        return UNFINISHED_EXPIRE;
+    }
+    if (suffix != NULL && suffix != t->name && strcmp(suffix, QUEUE_RETRY_SUFFIX) == 0) {
+        return UNFINISHED_RETRIES;
+    }
+    return UNFINISHED_IN_QUEUES;
+}
+
 /* False: out of memory. */
 static bool take_partitions(const struct metadata_topic *t, struct queue_topic *out)
 {

@@ -87,6 +87,8 @@ bool queue_next_name(const char **list, char name[CLUSTER_CONFIG_KEY_SIZE]); /* 
 const struct metadata_topic *queue_usable_topic(const struct metadata_fsm *m, const char *name);
 const struct metadata_topic *queue_retry_topic(const struct metadata_fsm *m, const char *group); /* the same: GROUP.retry */
 
+enum unfinished_hold queue_unfinished_hold(const struct metadata_topic *t);
+
 /* The first topic after @previous that has a name like GROUP.failed. NULL begins and ends. */
 const struct metadata_topic *queue_next_failed_topic(const struct metadata_fsm *m, const struct metadata_topic *previous);
 

@@ -32,7 +32,7 @@ function statusOf({status, catch_up_seconds, needs_attention}) {
 export const STATUS = ['Status', '', statusOf, 'status']
 const alerts = g => [g.objective_seconds > 0 && html`<span class="tag">watched</span> `, g.muted && html`<span class="tag warning">muted</span>`]
 export const ALERTS = ['Alerts', '', alerts, g => (g.objective_seconds > 0) + 2 * g.muted]
-export const LOST = column('Lost', 'n', 'lost_records', count)
+export const LOST = ['Lost', 'n', g => html`${count(g.lost_records)}${g.lost_is_lower_bound ? '+' : ''}`, 'lost_records']
 export const LOSS_IN = column('Deleted unread in', 'n', 'loss_in_seconds', s => s == null ? none('none') : seconds(s))
 
 const acknowledge = ({id, name}, lost) => change({
@@ -98,6 +98,7 @@ export function groupStatus(at, g) {
   const findings = [...g.alarms, ...g.notes ?? []]
   const uncounted = !g.account?.complete && findings.some(code => ['group_lost_records', 'group_dead_letters_lost'].includes(code))
   const losses = [uncounted && 'Records may have been lost that are not counted.', g.lost_records > letters && `Deleted before the group committed them: ${many(g.lost_records - letters, 'record')}.`,
+    g.lost_records > letters && g.lost_is_lower_bound && 'That is a lower bound. It includes the records that a consumer then skipped, as far as known.',
     letters > 0 && `Deleted while open: ${many(letters, 'dead letter')}.`,
     dropped > 0 && `Dropped without a dead letter: ${many(dropped, 'record')}.`].filter(Boolean).join(' ')
   return html`<p>Status: ${statusOf(g)}.${settings.filter(Boolean).join('')}

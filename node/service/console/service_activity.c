@@ -202,6 +202,7 @@ static bool set_figures(Cairn__Native__GroupActivity *g, const struct lag_sum *s
         g->partial_lag_ms = sum->lag_ms;
     }
     g->lost_records = sum != NULL ? sum->verdict.lost : -1;
+    g->lost_is_lower_bound = sum != NULL && sum->verdict.lost_at_least;
     g->status = strdup(lag_status_words[sum != NULL ? sum->verdict.status : LAG_UNKNOWN]);
     return g->status != NULL;
 }

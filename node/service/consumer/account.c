@@ -317,5 +317,6 @@ void account_add_to(const struct group_account *a, struct lag_verdict *v)
     own.alarms = a->alarms;
     own.notes = a->notes;
     own.lost = a->unlisted_lost;
+    own.lost_at_least = a->uncounted != 0;
     lag_verdict_add(v, &own);
 }

@@ -13,8 +13,9 @@ struct consumer_feature {
     char busy_clients[CONSUMER_HOSTS][SERVICE_PEER_SIZE];
     struct service *service;
     uint64_t coordinators_again_ms;
-    struct list loss_writes; /* those under way; see lag_loss.c */
-    struct list lags;        /* struct service_lag: they wait for the one that runs */
+    uint64_t eviction_again_ms; /* see group_eviction.c */
+    struct list loss_writes;    /* those under way; see lag_loss.c */
+    struct list lags;           /* struct service_lag: they wait for the one that runs */
     bool lag_runs;
     struct timer lag_timer; /* begins the next one */
     struct group_status *statuses;
@@ -46,6 +47,12 @@ void service_clear_queues(struct service *s, struct service_group_call *call);
  */
 void service_fill_retry_offsets(struct service_group_call *call, void (*done)(struct service_group_call *call));
 
+/* After the coordinator has accepted a COORDINATOR_COMMIT. @done follows, perhaps inside the call. */
+void service_start_empty_partitions(struct service_group_call *call, void (*done)(struct service_group_call *call));
+void empty_partitions_forget(struct group_status *g); /* its next commits count as first ones. @g may be NULL */
+
+void service_evict_groups(struct service *s); /* a coordinator on this node has too many */
+
 /* group_switchover.c. Errors: ERR_LEADER_NOT_READY @op must wait for the end of a switchover. */
 int service_check_switchover(const struct service *s, struct coordinator_op *op) MUST_USE;
 
@@ -65,6 +72,7 @@ bool account_waits_for_transaction(const struct service_lag_part *p); /* in GROU
 
 /* lag_queues.c */
 bool lag_may_have_queues(const struct service *s, const char *group);
+bool lag_is_monitored(const struct service *s, const struct coordinator_listed *group);
 void lag_ask_queues(struct service_groups *fetch); /* lag_measure() follows */
 /* After the parts of @group, which begin at @first, have been added from @f. Errors: ERR_NOMEM. */
 int lag_add_queue_parts(struct service_lag *l, struct service_lag_group *group, const struct coordinator_fetch *f,

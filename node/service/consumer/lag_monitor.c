@@ -142,7 +142,10 @@ static void evaluate_batch(struct task *t)
         const struct service_group_call *call = &r->list.groups->calls[r->next_call];
 
         if (service_group_error(call) == 0 && r->next_group < call->op.u.list.n_groups) {
-            r->batch[r->lag.n_groups++].group = call->op.u.list.groups[r->next_group++].id->data;
+            const struct coordinator_listed *listed = &call->op.u.list.groups[r->next_group++];
+            if (lag_is_monitored(t->service, listed)) {
+                r->batch[r->lag.n_groups++].group = listed->id->data;
+            }
         } else {
             r->next_call++;
             r->next_group = 0;

@@ -28,6 +28,11 @@ bool lag_may_have_queues(const struct service *s, const char *group)
            (service_queue_rules(s, group)->group[0] != '\0' || topic_of(s, group, QUEUE_FAILED_SUFFIX) != NULL);
 }
 
+bool lag_is_monitored(const struct service *s, const struct coordinator_listed *group)
+{
+    return !group->dormant || lag_may_have_queues(s, group->id->data);
+}
+
 /* ---- asking the leaders ------------------------------------------------------------------------------------------ */
 
 static struct lag_queue queue_of(const Cairn__Native__QueueStatus *q, bool has_members)
@@ -291,6 +296,7 @@ static int add_topic(struct service_lag *l, struct service_lag_group *group, uin
         if (uuid_equal(&p->topic, &t->id) && (uint32_t)p->partition < t->n_partitions) {
             p->role = role;
             p->watched = p->from_start = false; /* the account has the warnings about these topics */
+            p->dormant = false;
             has_part[p->partition] = true;
         }
     }

@@ -31,6 +31,7 @@ void lag_verdict_add(struct lag_verdict *sum, const struct lag_verdict *v)
         sum->loss_in_ms = v->loss_in_ms;
     }
     sum->lost += v->lost;
+    sum->lost_at_least |= v->lost_at_least;
     sum->backlog += v->backlog;
     sum->shrink_per_ms += v->shrink_per_ms;
 }

@@ -71,6 +71,7 @@ struct lag_verdict {
     double shrink_per_ms; /* of @backlog */
     int64_t loss_in_ms;   /* until retention may delete an unread record; -1: it will not */
     int64_t lost;         /* records that were deleted unread, and are not acknowledged */
+    bool lost_at_least;   /* the group may have missed more than @lost */
     bool incomplete;      /* a partition has no leader or is hidden, so nobody can say that the group keeps up */
 
     bool waits_for_transaction; /* the next records belong to an open transaction, or come after one */

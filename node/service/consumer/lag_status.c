@@ -119,6 +119,7 @@ bool lag_status_is_kept_here(const struct service *s, const char *name)
 static void forget(struct service *s, struct group_status *g)
 {
     forget_member(g);
+    empty_partitions_forget(g);
     HASH_DEL(s->consumer->statuses, g);
     blob_release(g->stalled_member);
     blob_release(g->stalled_host);
@@ -153,7 +154,7 @@ const struct group_status *service_next_group_status(const struct service *s, co
 {
     const struct group_status *g = previous == NULL ? s->consumer->statuses : previous->hh.next;
 
-    while (g != NULL && (!g->history.begun || !lag_status_is_kept_here(s, g->name))) {
+    while (g != NULL && (!g->history.begun || g->dormant || !lag_status_is_kept_here(s, g->name))) {
         g = g->hh.next;
     }
     return g;
@@ -405,6 +406,19 @@ static void note_open_transaction(const struct group_status *g, const struct ser
     }
 }
 
+/* Where a consumer begins without a valid offset is its own choice, which a node does not always get to see. Queues
+ * count their losses themselves, and a group reads all of GROUP.retry. */
+static bool may_have_lost_more(const struct service_lag_part *part)
+{
+    if (part->error != 0 || part->queue.exists || part->role != LAG_ROLE_INPUT) {
+        return part->uncounted;
+    }
+    if (part->offset < 0) {
+        return part->log_start > 0;
+    }
+    return part->verdict.lost > 0 && part->offset >= part->log_start;
+}
+
 static struct lag_verdict judge(struct group_status *g, const struct lag_group_sample *gs, struct partition_status *p,
                                 const struct service_lag_part *part)
 {
@@ -440,7 +454,13 @@ static struct lag_verdict judge(struct group_status *g, const struct lag_group_s
     }
     p->unknown_end = g->missing && part->role == LAG_ROLE_RETRY && !part->queue.exists ? part->offset : 0;
     lag_add_loss(&g->history, &p->history, &sample, &v);
+    v.lost_at_least = may_have_lost_more(part);
     v.incomplete = part->error != 0;
+    if (part->dormant) {
+        v.alarms = 0;
+        v.notes = 0;
+        v.loss_in_ms = -1;
+    }
     if (v.status == LAG_KEEPING_UP && v.lost > 0 && part->offset < part->log_start) { /* deletion has removed its lag */
         v.status = g->history.running ? LAG_FALLING_BEHIND : LAG_STOPPED;
     }
@@ -549,6 +569,7 @@ void lag_status_evaluate(struct service_lag *l, struct service_lag_group *group,
         p->owner = NULL;
     }
     g->missing = group->missing;
+    g->dormant = f->activity.dormant && !lag_may_have_queues(s, g->name);
     g->share = f->share;
     lag_judge_group(&g->history, &gs, waited_ms);
     if (!l->rough || g->verdict.status == LAG_STALLED || waited_ms >= g->history.allowed_ms) {

@@ -32,6 +32,7 @@ struct group_status {
     struct group_account account; /* as of the last evaluation that could see all of the group's topics */
     bool has_account;
     bool missing;               /* the group does not exist, but has left retries or dead letters */
+    bool dormant;               /* it has been stopped for long, and can have no retries or dead letters */
     bool waits_for_transaction; /* an open one holds back GROUP.failed */
     int64_t unknown_retries;    /* the records before the partitions' unknown_end; they are not in the account */
     struct account_trends trends;
@@ -60,13 +61,14 @@ struct group_status {
         int64_t told_ms;
         uint64_t until_ms; /* the group's status is kept for it until then */
     } inherited;
-    uint64_t round;         /* of the monitor, when the group was last evaluated */
-    uint64_t store_next_ms; /* the monitor stores no growing loss before this time */
+    struct started_topic *started; /* see empty_partitions.c */
+    uint64_t round;                /* of the monitor, when the group was last evaluated */
+    uint64_t store_next_ms;        /* the monitor stores no growing loss before this time */
     UT_hash_handle hh;
     char name[];
 };
 
-/* Iterate: NULL begins and ends. */
+/* Iterate, without dormant groups: NULL begins and ends. */
 const struct group_status *service_next_group_status(const struct service *s, const struct group_status *previous);
 bool service_group_is_muted(const struct service *s, const char *group);
 #define LAG_MUTED_FOREVER INT64_MAX

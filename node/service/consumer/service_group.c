@@ -352,6 +352,9 @@ static void after(const struct service_groups *g, struct coordinator_op *op)
         (void)snprintf(s->consumer->busy_clients[op->u.request.host % CONSUMER_HOSTS], SERVICE_PEER_SIZE, "%s",
                        g->ctx->address);
     }
+    if (op->u.request.has_surplus && !s->ending) {
+        service_evict_groups(s);
+    }
     bool is_heartbeat =
         op->verb == COORDINATOR_HEARTBEAT || (op->verb == COORDINATOR_BEAT && op->u.beat.share != SHARE_DISCONNECTED);
     if (is_heartbeat && op->u.request.error == 0 && !s->ending) {
@@ -383,6 +386,9 @@ static void after(const struct service_groups *g, struct coordinator_op *op)
     case COORDINATOR_FORGET:
         drop_names(op->u.forget.parts, op->u.forget.n_parts);
         name_parts(s, op->u.forget.parts, op->u.forget.n_parts);
+        if (op->u.request.error == 0 && !s->ending) {
+            empty_partitions_forget(lag_status_of(s, op->u.forget.group));
+        }
         break;
     case COORDINATOR_FETCH:
         if (op->u.fetch.all && op->u.request.error == 0) {
@@ -451,6 +457,8 @@ static void call_done(struct shard_op *op)
     }
     if (call->op.verb == COORDINATOR_FETCH) {
         service_fill_retry_offsets(call, call_ended);
+    } else if (call->op.verb == COORDINATOR_COMMIT && call->op.u.request.error == 0 && !s->ending) {
+        service_start_empty_partitions(call, call_ended);
     } else {
         call_ended(call);
     }
@@ -633,6 +641,7 @@ void service_list_groups(struct service *s, const struct service_context *ctx, s
         struct service_group_call *call = &l->groups->calls[i];
         call->op.verb = COORDINATOR_LIST;
         call->op.u.list.states = l->states;
+        call->op.u.list.surplus = l->surplus;
         submit(s, call, t->partitions[i].group);
     }
     release_one(l->groups);

@@ -111,6 +111,7 @@ static inline int service_group_error(const struct service_group_call *call)
 struct service_list_groups {
     struct service *service;
     uint32_t states; /* bits 1 << enum coordinator_state; 0: all */
+    bool surplus;    /* see struct coordinator_list */
     /* out: read groups->calls[i].op.u.list of the calls without an error */
     int error;
     uint64_t covered; /* see ListGroupsResponse */
@@ -160,6 +161,7 @@ struct service_lag_part {
     bool cut_off;  /* the group has members, but they have lost the permission to read the topic */
     bool standby;  /* the topic follows a mirror */
     bool imported; /* no client has committed @offset here */
+    bool dormant;  /* the group has not read the partition for long, so it has neither metrics nor warnings there */
     bool readable;
     bool uncounted;  /* the topic was purged, and more than verdict.lost records may have been in it */
     int64_t idle_ms; /* the age of the batch at @offset, even if it is only a marker */
@@ -213,6 +215,7 @@ struct service_lag_group {
 struct service_lag {
     struct service *service;
     bool all;                         /* report every group that this node coordinates; the answer allocates @groups */
+    bool monitors;                    /* with @all: leave out dormant groups, unless they may have retries */
     bool rough;                       /* @lag_ms may be estimated, to spare the disks */
     bool retire;                      /* the groups are about to be deleted: store how far they have read GROUP.retry */
     /* Clear the groups' counts of lost and dropped records. Errors of a group: ERR_BUSY, ERR_NOT_COORDINATOR. */

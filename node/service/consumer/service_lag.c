@@ -266,7 +266,9 @@ static void gather_topics(const struct service *s, const struct coordinator_fetc
         }
     }
     for (uint32_t i = 0; i < f->n_parts && (watched || (f->n_subscriptions == 0 && (f->by_members || f->share))); i++) {
-        add_topic(topics, metadata_fsm_topic(service_metadata(s), &f->parts[i].topic), !topics->named);
+        if (watched || !f->parts[i].abandoned) {
+            add_topic(topics, metadata_fsm_topic(service_metadata(s), &f->parts[i].topic), !topics->named);
+        }
     }
     for (uint32_t i = 0; i < f->n_parts; i++) {
         struct read_topic *r;
@@ -409,7 +411,9 @@ static int take_group(struct service_lag *l, struct service_lag_group *group, co
         /* This leaves out deleted topics, and __consumer_offsets, whose offsets say little about a backlog. */
         if (f->share || metadata_fsm_topic(service_metadata(l->service), &f->parts[i].topic) != NULL) {
             HASH_FIND(hh, topics.table, &f->parts[i].topic, sizeof r->id, r);
-            l->parts[l->ends.n].subscribed = r != NULL ? r->subscribed : !topics.named;
+            bool is_abandoned = r == NULL && f->parts[i].abandoned && group->objective_ms == 0;
+            l->parts[l->ends.n].subscribed = r != NULL ? r->subscribed : !topics.named && !is_abandoned;
+            l->parts[l->ends.n].dormant = is_abandoned;
             take_part(l, l->ends.n++, f, &f->parts[i]);
         }
     }
@@ -425,6 +429,7 @@ static int take_group(struct service_lag *l, struct service_lag_group *group, co
     }
     for (uint32_t i = n; i < l->ends.n; i++) {
         l->parts[i].watched = group->objective_ms > 0;
+        l->parts[i].dormant |= f->activity.dormant;
     }
     find_cut_off(l, n, f, &topics, status);
     if (status != NULL) {
@@ -512,7 +517,10 @@ static void listed(struct service_list_groups *list)
     }
     for (uint32_t i = 0; i < list->groups->n; i++) {
         for (uint32_t k = 0; k < listed_by(&list->groups->calls[i]); k++) {
-            l->groups[l->n_groups++].group = list->groups->calls[i].op.u.list.groups[k].id->data;
+            const struct coordinator_listed *group = &list->groups->calls[i].op.u.list.groups[k];
+            if (!l->monitors || lag_is_monitored(l->service, group)) {
+                l->groups[l->n_groups++].group = group->id->data;
+            }
         }
     }
     fetch(l);

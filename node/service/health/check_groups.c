@@ -206,8 +206,9 @@ static void describe(const struct service *s, const struct group_status *g, enum
     (void)duration(v->behind_ms, behind);
     switch (alarm) {
     case LAG_ALARM_LOST:
-        (void)snprintf(out, size, "lost %lld record%s that had not been committed before deletion", (long long)lost,
-                       plural(lost));
+        (void)snprintf(out, size, "lost %lld record%s%s that had not been committed before deletion%s", (long long)lost,
+                       plural(lost), v->lost_at_least ? " or more" : "",
+                       v->lost_at_least ? ", or were skipped after it" : "");
         break;
     case LAG_ALARM_AT_RISK:
         (void)snprintf(out, size, "is %s behind, and retention may delete unread records in %s", behind,

@@ -9,6 +9,7 @@
 #include "node/control/recover.h"
 #include "node/fsm/cluster_features.h"
 #include "node/fsm/metadata/cluster_config.h"
+#include "node/fsm/metadata/queue_rules.h"
 #include "node/cluster/condition.h"
 #include "node/cluster/log_limits.h"
 #include "node/service/health/advice.h"
@@ -60,6 +61,31 @@ static int largest_first(const void *left, const void *right)
     return a->bytes != b->bytes ? (a->bytes < b->bytes) - (a->bytes > b->bytes) : by_topic(a, b);
 }
 
+static const char *unfinished_records_of(const struct metadata_topic *t)
+{
+    const char *suffix = strrchr(t->name, '.');
+
+    if (t->deleted_ms != 0 || queue_unfinished_hold(t) == UNFINISHED_EXPIRE) {
+        return NULL;
+    }
+    if (queue_unfinished_hold(t) == UNFINISHED_RETRIES) {
+        return "unread retries";
+    }
+    return suffix != NULL && strcmp(suffix, QUEUE_FAILED_SUFFIX) == 0 ? "waiting retries" : "open dead letters";
+}
+
+/* A shorter retention does not help if @largest has unfinished records. */
+static void advise_finishing(const struct metadata_topic *largest, struct check_finding *f)
+{
+    if (unfinished_records_of(largest) != NULL) {
+        (void)snprintf(f->fix, sizeof f->fix,
+                       "enlarge the log; or finish the %s (cairn group lag GROUP), and then: cairn topic alter TOPIC "
+                       "--config retention.bytes=BYTES (per partition). To delete unfinished ones too, add --config "
+                       "retention.hold.unfinished=false",
+                       unfinished_records_of(largest));
+    }
+}
+
 /* Ends the text of @f with the topics that take the most room on @shards. */
 static void name_largest_topics(const struct check *c, uint32_t shards, struct check_finding *f)
 {
@@ -94,10 +120,15 @@ static void name_largest_topics(const struct check *c, uint32_t shards, struct c
     qsort(all, n, sizeof *all, largest_first);
     for (size_t i = 0; i < MIN(n, TOPICS_NAMED_MAX) && all[i].bytes >> 20 > 0; i++) {
         size_t at = strlen(f->text);
-        int size = snprintf(f->text + at, sizeof f->text - at, "%s%s%s (%" PRId64 " MiB in %u partition%s)",
+        const char *unfinished = unfinished_records_of(all[i].topic);
+        int size = snprintf(f->text + at, sizeof f->text - at, "%s%s%s (%" PRId64 " MiB in %u partition%s%s%s)",
                             i == 0 ? ": its largest topics are " : ", ", all[i].topic->deleted_ms != 0 ? "deleted " : "",
-                            all[i].topic->name, all[i].bytes >> 20, all[i].replicas, all[i].replicas == 1 ? "" : "s");
+                            all[i].topic->name, all[i].bytes >> 20, all[i].replicas, all[i].replicas == 1 ? "" : "s",
+                            unfinished != NULL ? ", which keeps " : "", unfinished != NULL ? unfinished : "");
         f->text[(size_t)size < sizeof f->text - at ? at + (size_t)size : at] = '\0';
+    }
+    if (n > 0 && all[0].bytes >> 20 > 0) {
+        advise_finishing(all[0].topic, f);
     }
     free(all);
 }

@@ -1,10 +1,12 @@
-/* The job that brings the committed offsets of each topic's retention.hold.groups to the partitions that this node
- * leads (node/shard/hold/retention_hold.h). A round takes one topic and one group after the other. */
+/* The job that brings the committed offsets of each topic's retention.hold.groups, and those of a group in its retry
+ * topic, to the partitions that this node leads (node/shard/hold/retention_hold.h). A round takes one topic and one
+ * group after the other. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/param.h>
 
+#include "node/fsm/metadata/queue_rules.h"
 #include "node/fsm/metadata/topic_config.h"
 #include "node/service/consumer/service_group.h"
 #include "node/service/service_internal.h"
@@ -12,6 +14,7 @@
 #include "node/service/task/job.h"
 #include "node/service/task/peer.h"
 #include "node/shard/hold/retention_hold.h"
+#include "node/shard/shard_internal.h"
 #include "proto/native/cluster.pb-c.h"
 
 #define PAUSE_MS 5000
@@ -80,8 +83,18 @@ void hold_handle_offsets(struct task *t, void *data)
 
 /* ---- on the leader's node ---- */
 
+/* Every group with retries has such a topic, so these are visited only as often as retention runs, and after a change
+ * of the metadata, which may have shortened it. */
+struct retry_visits {
+    uint64_t next_ms;
+    uint64_t revision;
+};
+
 struct hold_round {
-    struct uuid *topics; /* those that are left, the present one last */
+    struct held_topic {
+        struct uuid id;
+        bool of_retries;
+    } *topics; /* those that are left, the present one last */
     uint32_t n_topics;
     char groups[TOPIC_CONFIG_VALUE_MAX_BYTES + 1]; /* of the present topic */
     char *rest;                                    /* those after the present group */
@@ -112,7 +125,7 @@ static const struct metadata_topic *present_topic(const struct task *t)
     const struct hold_round *r = t->state;
 
     assert(r->n_topics > 0);
-    return metadata_fsm_topic(service_metadata(t->service), &r->topics[r->n_topics - 1]);
+    return metadata_fsm_topic(service_metadata(t->service), &r->topics[r->n_topics - 1].id);
 }
 
 /* Also after a failure: without the offsets of all of its groups, nothing can be deleted. */
@@ -161,6 +174,17 @@ static void offsets_received(struct task *t, struct peer_response *response)
 /* False: the topic has no groups any more. */
 static bool take_next_group(struct hold_round *r, const struct metadata_topic *topic)
 {
+    r->offsets.of_retries = r->topics[r->n_topics - 1].of_retries;
+    if (r->offsets.of_retries) {
+        if (topic == NULL || queue_unfinished_hold(topic) != UNFINISHED_RETRIES) {
+            return false;
+        }
+        (void)snprintf(r->groups, sizeof r->groups, "%.*s", (int)(strlen(topic->name) - strlen(QUEUE_RETRY_SUFFIX)),
+                       topic->name);
+        r->offsets.group = r->groups;
+        r->offsets.last = true;
+        return true;
+    }
     if (r->offsets.place == 0) {
         if (topic == NULL || topic->rules.hold.list_id == 0) {
             return false;
@@ -199,13 +223,13 @@ static void copy_offsets(struct task *t)
         return;
     }
     m.group = (char *)(uintptr_t)r->offsets.group;
-    m.topic_id = (ProtobufCBinaryData){sizeof(struct uuid), r->topics[r->n_topics - 1].bytes};
+    m.topic_id = (ProtobufCBinaryData){sizeof(struct uuid), r->topics[r->n_topics - 1].id.bytes};
     task_call(t, &(struct peer_call){.name = PEER_TOPIC_OFFSETS, .request = &m, .node = node}, offsets_received);
 }
 
-static bool needs_offsets(const struct service *s, const struct metadata_topic *topic)
+static bool leads_any(const struct service *s, const struct metadata_topic *topic)
 {
-    for (uint32_t i = 0; topic->rules.hold.list_id != 0 && i < topic->n_partitions; i++) {
+    for (uint32_t i = 0; i < topic->n_partitions; i++) {
         if (leads(s, &topic->partitions[i])) {
             return true;
         }
@@ -217,12 +241,27 @@ static void list_topics(struct task *t)
 {
     const struct metadata_fsm *m = service_metadata(t->service);
     struct hold_round *r = t->state;
+    struct retry_visits *visits = job_state(t);
+    uint64_t now_ms = env_now_ms(t->service->env);
+    bool visits_retries = now_ms >= visits->next_ms || visits->revision != metadata_fsm_revision(m);
 
-    r->topics = task_alloc(t, metadata_fsm_topic_count(m), sizeof *r->topics);
+    if (visits_retries) {
+        visits->next_ms = now_ms + cluster_shards(service_cluster(t->service))->retention_check_ms;
+        visits->revision = metadata_fsm_revision(m);
+    }
+    r->topics = task_alloc(t, 2 * (size_t)metadata_fsm_topic_count(m), sizeof *r->topics);
+    if (r->topics == NULL) {
+        return;
+    }
     list_for_each (pos, metadata_fsm_topics(m)) {
         const struct metadata_topic *topic = list_entry(pos, struct metadata_topic, link);
-        if (r->topics != NULL && needs_offsets(t->service, topic)) {
-            r->topics[r->n_topics++] = topic->id;
+        bool has_retries = visits_retries && queue_unfinished_hold(topic) == UNFINISHED_RETRIES;
+
+        if (has_retries && leads_any(t->service, topic)) {
+            r->topics[r->n_topics++] = (struct held_topic){topic->id, true};
+        }
+        if (topic->rules.hold.list_id != 0 && leads_any(t->service, topic)) {
+            r->topics[r->n_topics++] = (struct held_topic){topic->id, false};
         }
     }
 }
@@ -231,5 +270,6 @@ const struct job_kind retention_hold_job = {
     .name = "retention_hold",
     .steps = (const struct job_step[]){{"list_topics", list_topics}, {"copy_offsets", copy_offsets}, {0}},
     .pause_ms = PAUSE_MS,
+    .instance.size = sizeof(struct retry_visits),
     .round = {.size = sizeof(struct hold_round), .free = hold_round_free, .check = hold_round_check},
 };

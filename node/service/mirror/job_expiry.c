@@ -8,6 +8,7 @@
 #include <inttypes.h>
 #include <sys/param.h>
 
+#include "node/fsm/metadata/queue_rules.h"
 #include "node/fsm/metadata/topic_config.h"
 #include "node/fsm/partition/retention.h"
 #include "node/service/mirror/job_groups.h"
@@ -237,6 +238,10 @@ static void report_offset(struct mirror_round *round, const struct job_group *g,
 
     if (local && p->source_start >= 0 && first < end->log_start) {
         report_deleted(round, g, p, first, end->log_start);
+    }
+    if (queue_unfinished_hold(known) != UNFINISHED_EXPIRE &&
+        (g->retries || queue_is_retry_topic(g->name.data, known->name))) {
+        return;
     }
     first = MAX(first, end->log_start);
     if (first < kept &&

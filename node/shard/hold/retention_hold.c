@@ -19,6 +19,9 @@ struct hold {
     uint64_t until_ms; /* all groups have answered, and that counts until then */
     int64_t unread;    /* the lowest offset that one of them needs, ... */
     int32_t place;     /* ... and which one */
+    /* the same for the group whose retries these are */
+    uint64_t retries_until_ms;
+    int64_t retries_unread;
     /* what the last check has found */
     uint64_t heard_ms;
     struct hold_figures figures;
@@ -76,6 +79,20 @@ static void take_answer(struct partition *p, struct hold *h, const struct hold_o
     }
 }
 
+/* A deleted group has left its position in the partition. */
+static void take_retries(struct partition *p, struct hold *h, const char *group, int64_t committed)
+{
+    const struct queues *queues = partition_fsm_queues(p->fsm);
+    const struct queue *retired = queues_find(queues, group, QUEUE_RETIRED);
+
+    if (committed < 0 && retired != NULL && queues_find(queues, group, QUEUE_SHARE) == NULL) {
+        committed = retired->next;
+    }
+    h->retries_unread = first_unread(p, group, committed);
+    h->retries_until_ms = env_now_ms(p->replica.shard->env) + FRESH_MS;
+    partition_retention_due(p);
+}
+
 void hold_offsets_run(struct shard *shard, struct shard_op *op)
 {
     const struct hold_offsets *told = container_of(op, struct hold_offsets, op);
@@ -83,7 +100,9 @@ void hold_offsets_run(struct shard *shard, struct shard_op *op)
     for (const struct hold_offset *item = told->items; item != NULL && item < told->items + told->n; item++) {
         struct partition *p = partition_find(shard, item->raft_group);
         struct hold *h = p != NULL && partition_check_leading(p) == 0 ? open_hold(p) : NULL;
-        if (h != NULL) {
+        if (h != NULL && told->of_retries) {
+            take_retries(p, h, told->group, item->committed);
+        } else if (h != NULL) {
             take_answer(p, h, told, item->committed);
         }
     }
@@ -102,7 +121,7 @@ static int64_t bytes_from(const struct partition *p, int64_t offset)
     return part == NULL ? 0 : p->index.bytes - part->bytes_before;
 }
 
-static void hold_retain(struct partition *p, int64_t *start)
+static void retain_for_groups(struct partition *p, int64_t *start)
 {
     const struct retention_hold *rule = &p->settings.hold;
     uint64_t now_ms = env_now_ms(p->replica.shard->env);
@@ -112,10 +131,6 @@ static void hold_retain(struct partition *p, int64_t *start)
     bool answered;
     int64_t keep;
 
-    if (rule->list_id == 0) {
-        hold_free(p);
-        return;
-    }
     h = open_hold(p);
     answered = h != NULL && now_ms < h->until_ms && h->list_id == rule->list_id;
     kept_bytes = bytes_from(p, *start);
@@ -130,6 +145,26 @@ static void hold_retain(struct partition *p, int64_t *start)
     *start = MIN(*start, keep);
     if (h != NULL && (answered || now_ms - h->heard_ms >= SILENT_MS)) {
         h->figures = (struct hold_figures){bytes_from(p, *start) - kept_bytes, answered ? h->place : -1};
+    }
+}
+
+static void retain_retries(const struct partition *p, int64_t *start)
+{
+    const struct hold *h = p->features[FEATURE_HOLD];
+    bool answered = h != NULL && env_now_ms(p->replica.shard->env) < h->retries_until_ms;
+
+    *start = MIN(*start, answered ? h->retries_unread : 0);
+}
+
+static void hold_retain(struct partition *p, int64_t *start)
+{
+    if (p->settings.hold.list_id != 0) {
+        retain_for_groups(p, start);
+    }
+    if (p->settings.unfinished == UNFINISHED_RETRIES && !MUTANT(ABSENT_RETRIES_EXPIRE)) {
+        retain_retries(p, start);
+    } else if (p->settings.hold.list_id == 0) {
+        hold_free(p);
     }
 }
 

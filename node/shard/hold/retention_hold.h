@@ -1,8 +1,8 @@
-/* Retention waits for the consumer groups in a topic's retention.hold.groups.
+/* Retention waits for the consumer groups in a topic's retention.hold.groups, and in GROUP.retry for that group.
  *
  * The leader deletes overdue records only directly after an answer from every one of the groups'
- * coordinators (node/service/hold). At all other times, it deletes only what exceeds retention.hold.max.bytes. So no
- * offset is stored here, and a failover of either side can only delay a deletion. */
+ * coordinators (node/service/hold). At all other times, it deletes only what exceeds retention.hold.max.bytes, and no
+ * retries. So no offset is stored here, and a failover of either side can only delay a deletion. */
 #ifndef CAIRN_SHARD_RETENTION_HOLD_H
 #define CAIRN_SHARD_RETENTION_HOLD_H
 
@@ -14,6 +14,7 @@ struct hold_offsets {
     uint64_t list_id; /* struct retention_hold: the list of groups that this is part of */
     uint32_t place;   /* of @group in that list */
     bool last;
+    bool of_retries; /* the topic is the retry topic of @group. The list has only this group then */
     const char *group;
     struct hold_offset {
         uint64_t raft_group;

@@ -121,6 +121,7 @@ static struct partition_fetch *read_new(struct fetch_set *set, struct fetch_curs
     r->fetch.in_set = true;
     r->fetch.from_follower = c->from_follower;
     r->fetch.max_bytes = asked <= limits->share_bytes ? asked : MIN(limits->share_bytes, limits->max_bytes);
+    r->fetch.reader = limits->reader;
     if (c->max_bytes != 0) {
         r->fetch.oversized_read = &set->oversized_read;
         r->fetch.oversized_bytes = c->max_bytes;
@@ -187,6 +188,9 @@ static bool is_other_epoch(const struct fetch_cursor *c)
 static void visit_leader(struct fetch_set *set, struct fetch_cursor *c, struct partition *p)
 {
     fill_leader(p, &c->where);
+    if (p->unread.has_open_miss) {
+        partition_unread_resumed(p, c->offset, set->limits->reader);
+    }
     c->read_node = is_other_epoch(c) ? 0 : choose_follower(p, c);
     if (is_other_epoch(c) || c->read_node != 0) {
         stop_waiting(set);

@@ -48,6 +48,7 @@ struct fetch_limits {
     uint32_t disk_share_bytes; /* ... one partition, in place of @share_bytes. 0: the disk has no limits of its own */
     bool stable;               /* see struct partition_fetch */
     bool drop_aborted;
+    uint32_t reader;
     _Atomic uint64_t found_bytes;
 };
 

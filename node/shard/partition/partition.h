@@ -133,6 +133,7 @@ struct partition_fetch {
     bool even_deleted;   /* also from a deleted topic that can be undeleted */
     bool in_set;         /* it waits for the bucket until partition_fetch_give_up(), ... */
     bool hurried;        /* ... or not at all */
+    uint32_t reader;     /* a hash of the client's connection; 0: the node reads for itself */
     int64_t *disk_room; /* bytes that this and other fetches of the shard may still read from disk. NULL: no limit */
     uint32_t disk_max_bytes; /* with @disk_room: in place of @max_bytes, for reads from disk */
     /* A response has at most one batch above its partition's limit, @oversized_bytes. The first fetch that meets one
@@ -272,6 +273,7 @@ struct partition_settings {
     struct retention_limits retention;
     struct delayed_rules delay;
     struct retention_hold hold;
+    enum unfinished_hold unfinished;
     struct tier_rules tier;
     struct compaction_rules compaction;
     struct once_rule once;

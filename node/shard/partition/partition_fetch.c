@@ -519,7 +519,7 @@ static void fetch_try(struct partition *p, struct partition_fetch *fetch)
         return;
     }
     if (fetch->position < partition_fsm_log_start(p->fsm)) {
-        partition_unread_missed(p, fetch->position);
+        partition_unread_missed(p, fetch->position, fetch->reader);
     }
     fetch_read(p, fetch);
 }

@@ -8,6 +8,7 @@
 #include "node/fsm/partition/transactions.h"
 #include "node/shard/partition/partition_internal.h"
 #include "node/shard/partition/partition_tiered.h"
+#include "proto/base/mutant.h"
 #include "proto/record/record_iter.h"
 #include "proto/record/record_marker.h"
 
@@ -174,7 +175,7 @@ void partition_unread_assume(struct partition *p, int64_t offset)
 
 /* ---- fetches of deleted records ---------------------------------------------------------------------------------- */
 
-void partition_unread_missed(struct partition *p, int64_t offset)
+void partition_unread_missed(struct partition *p, int64_t offset, uint32_t reader)
 {
     struct unread_miss *place = p->unread.misses;
     int64_t now_ms = env_wall_ms(p->replica.shard->env);
@@ -183,26 +184,60 @@ void partition_unread_missed(struct partition *p, int64_t offset)
     if (offset < 0 || offset >= end) {
         return;
     }
+    p->unread.has_open_miss = true;
     for (struct unread_miss *m = p->unread.misses; m < p->unread.misses + UNREAD_MISSES; m++) {
+        /* The first time counts, because it must come before the commit. */
         if (m->offset == offset && m->log_start == end && now_ms - m->at_ms < UNREAD_MISS_MS / 2) {
-            return; /* the first time counts, because it must come before the commit */
+            if (m->reader != 0 && m->reader != reader) {
+                m->resumed = end; /* nobody will know where that reader goes on */
+            }
+            m->reader = reader;
+            return;
         }
         place = m->at_ms < place->at_ms ? m : place;
     }
-    *place = (struct unread_miss){offset, end, now_ms};
+    *place = (struct unread_miss){offset, end, now_ms, INT64_MAX, reader};
+}
+
+/* With auto.offset.reset=latest, a consumer goes on at the end, and so also misses the records that are still there. */
+void partition_unread_resumed(struct partition *p, int64_t offset, uint32_t reader)
+{
+    p->unread.has_open_miss = false;
+    for (struct unread_miss *m = p->unread.misses; m < p->unread.misses + UNREAD_MISSES; m++) {
+        if (m->reader != 0 && m->reader == reader && offset >= m->log_start) {
+            m->resumed = MIN(m->resumed, MAX(MIN(offset, readable_end(p)), m->log_start));
+            m->reader = 0;
+        }
+        p->unread.has_open_miss |= m->reader != 0;
+    }
+}
+
+/* On a quiet partition, the commit after a miss may come hours later. */
+static bool may_be_miss_of(const struct unread_miss *m, const struct offset_jump *jump, int64_t now_ms)
+{
+    return m->at_ms != 0 && (now_ms - m->at_ms < UNREAD_MISS_MS || m->offset == jump->from) &&
+           m->at_ms <= jump->at_ms && jump->from <= m->offset && m->log_start <= jump->to;
 }
 
 /* A fetch names no group. But a group whose committed offset was still below the miss at that time has lost those
- * records too. */
+ * records too. If several misses may be its own, it has gone on at least as late as the earliest of their readers. */
 static void find_miss(const struct partition *p, const struct offset_jump *jump, int64_t now_ms,
                       struct unread_answer *a)
 {
+    int64_t resumed = INT64_MAX;
+
     for (const struct unread_miss *m = p->unread.misses; m < p->unread.misses + UNREAD_MISSES; m++) {
-        if (now_ms - m->at_ms < UNREAD_MISS_MS && m->at_ms <= jump->at_ms && jump->from <= m->offset &&
-            m->log_start <= jump->to && m->log_start - m->offset > a->missed_end - a->missed_begin) {
+        if (!may_be_miss_of(m, jump, now_ms)) {
+            continue;
+        }
+        if (m->log_start - m->offset > a->missed_end - a->missed_begin) {
             a->missed_begin = m->offset;
             a->missed_end = m->log_start;
         }
+        resumed = MIN(resumed, m->reader != 0 ? m->log_start : m->resumed);
+    }
+    if (resumed > a->missed_end && resumed <= jump->to && !MUTANT(ABSENT_SKIP_NOT_COUNTED)) {
+        a->missed_end = resumed;
     }
 }
 
@@ -272,7 +307,7 @@ static int64_t expires_in_ms(const struct partition *p, int64_t offset, bool hel
     int64_t by_size_ms;
     int64_t ms;
 
-    if (!partition_span_at(p, offset, &span) ||
+    if (p->settings.unfinished != UNFINISHED_EXPIRE || !partition_span_at(p, offset, &span) ||
         p->settings.message_max_bytes == 0) { /* or the settings are not known yet */
         return -1;
     }

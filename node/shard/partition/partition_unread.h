@@ -7,7 +7,7 @@
 #include "proto/base/entry.h"
 
 #define UNREAD_MISSES 8       /* fetches below the log start that a partition remembers, ... */
-#define UNREAD_MISS_MS 120000 /* ... and for how long */
+#define UNREAD_MISS_MS 120000 /* ... and for how long they count for a group that had committed an earlier offset */
 
 struct partition;
 struct segment_footer;
@@ -34,7 +34,8 @@ struct unread_answer {
     int64_t readable_end;
     int64_t stable_end;
     int64_t expires_in_ms; /* until retention may delete the first unread record; -1: it will not */
-    /* A fetch found these offsets deleted, and then the group's offset jumped over them. */
+    /* A consumer found the first of these offsets deleted and went on after the last, and then the group's offset
+     * jumped over them. */
     int64_t missed_begin;
     int64_t missed_end;
     struct unread_lost passed; /* before the group's offset */
@@ -61,13 +62,18 @@ struct partition_unread {
     struct unread_miss {
         int64_t offset;
         int64_t log_start;
-        int64_t at_ms; /* wall clock */
+        int64_t at_ms;   /* wall clock */
+        int64_t resumed; /* the lowest offset at which its readers went on; INT64_MAX: none has yet */
+        uint32_t reader; /* whose next fetch tells that; 0: none */
     } misses[UNREAD_MISSES];
+    bool has_open_miss; /* one of them has a reader */
 };
 
 void partition_unread_applied(struct partition *p, const struct entry *entry);
-/* A fetch has asked for @offset, which is below the log start. */
-void partition_unread_missed(struct partition *p, int64_t offset);
+/* A fetch has asked for @offset, which is below the log start. @reader: see struct partition_fetch. */
+void partition_unread_missed(struct partition *p, int64_t offset, uint32_t reader);
+/* While p->unread.has_open_miss: any fetch of a client has asked for @offset. */
+void partition_unread_resumed(struct partition *p, int64_t offset, uint32_t reader);
 /* Whether only a read can tell if there is a readable record at or after @offset. */
 bool partition_unread_in_doubt(struct partition *p, int64_t offset);
 /* Learn from consecutive entries of the log, which begin at or before the batch with @offset. Returns false if they

@@ -92,6 +92,27 @@ bool queue_home_is_used(struct queue_office *o, const struct queue_home *home)
 
 /* ---- losses and drops -------------------------------------------------------------------------------------------- */
 
+/* Retention stops at the first open dead letter or waiting report. A queue that is yet to be opened has all records. */
+void queue_retain(struct partition *p, int64_t *start)
+{
+    if (p->settings.unfinished == UNFINISHED_EXPIRE || MUTANT(ABSENT_LETTERS_EXPIRE)) {
+        return;
+    }
+    queues_for_each (q, partition_fsm_queues(p->fsm)) {
+        if ((q->kind == QUEUE_DEAD || q->kind == QUEUE_FAILED) && !queue_is_dormant(p->replica.shard, q)) {
+            *start = MIN(*start, queue_start(q));
+        }
+    }
+    if (shard_queues(p->replica.shard) == NULL) {
+        return;
+    }
+    for (const struct queue_home *home = NULL; (home = queue_unopened_home(p, home)) != NULL;) {
+        if (!home->stray) {
+            *start = 0;
+        }
+    }
+}
+
 /* Other queues notice a missing record when its turn comes, but nothing takes dead letters by itself. */
 void queue_verify_letters(struct queue_desk *d)
 {

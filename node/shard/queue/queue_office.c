@@ -705,6 +705,7 @@ const struct partition_feature queue_feature = {
     .leadership = partition_queues_leadership,
     .serve = partition_queues_wake,
     .end_waiting = partition_queues_end,
+    .retain = queue_retain,
     .free = partition_queues_free,
     .free_shard = shard_queues_free,
     .accept = partition_queues_accept,

@@ -161,6 +161,7 @@ int desk_write(struct queue_desk *d, struct queue_change *change, enum queue_job
 /* NULL: @p has the queues of all its homes. */
 const struct queue_home *queue_unopened_home(const struct partition *p, const struct queue_home *previous);
 bool queue_home_is_used(struct queue_office *o, const struct queue_home *home); /* so its queue is to be opened */
+void queue_retain(struct partition *p, int64_t *start); /* the hook of struct partition_feature */
 void queue_verify_letters(struct queue_desk *d);
 void queue_count_drop(bool rejected, struct queue_change *change);
 void queue_count_failures(struct queue_desk *d, const char *topic, int64_t records);

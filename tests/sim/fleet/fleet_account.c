@@ -427,7 +427,15 @@ static void create_topic(enum topic t)
         {"min.cleanable.dirty.ratio", "0"}};
     int64_t first = oracle_first_offset(s.fleet->oracle);
 
-    caller_create_topic(s.caller, names[t], settings, t == CHORES ? sizeof settings / sizeof *settings : 3);
+    static const char *const expiring[][2] = {{"retention.bytes", "600"},
+                                              {"segment.bytes", "300"},
+                                              {"errors.deadletterqueue.group.enable", "true"},
+                                              {"retention.hold.unfinished", "false"}};
+    if (t == OTHER_DEAD && metadata_fsm_version(fleet_await_metadata(s.fleet)) >= SAFE_DEFAULTS_VERSION) {
+        caller_create_topic(s.caller, names[t], expiring, sizeof expiring / sizeof *expiring);
+    } else {
+        caller_create_topic(s.caller, names[t], settings, t == CHORES ? sizeof settings / sizeof *settings : 3);
+    }
     const struct metadata_topic *topic = fleet_await_topic(s.fleet, names[t]);
     s.topics[t] = (struct partition_state){
         .id = topic->id, .group = topic->partitions[0].group, .start = first, .end = first, .position = first};

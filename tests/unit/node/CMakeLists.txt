@@ -109,6 +109,7 @@ cairn_test(sim_remedies LIBS cairn_test_door $<TARGET_PROPERTY:cairn_cli,LINK_LI
 target_compile_definitions(sim_remedies PRIVATE CAIRN_SOURCE_DIR="${CMAKE_SOURCE_DIR}")
 cairn_test(sim_retention SOURCES service/sim_retention.c LIBS cairn_test_door)
 cairn_test(test_deletion_delay SOURCES service/test_deletion_delay.c LIBS queue_calls)
+cairn_test(sim_absence SOURCES service/sim_absence.c LIBS queue_calls)
 cairn_test(sim_replay SOURCES service/sim_replay.c LIBS queue_calls)
 cairn_test(test_evacuation_plan SOURCES service/test_evacuation_plan.c LIBS cairn_test_door)
 cairn_test(test_healing SOURCES service/test_healing.c LIBS queue_calls)

@@ -2,7 +2,7 @@ cairn_room(fsm_fixture SOURCES group_world.c managed_world.c snapshot_check.c LI
 
 foreach(name compaction consumer_groups consumer_loss follow group_coordinator group_model invariants metadata_fsm
         metadata_mirrors offsets_log once partition_fsm pending_offsets producers queue registry restored retention
-        metadata_erasure schedule_index tier_state txn_judge)
+        metadata_erasure schedule_index surplus_groups tier_state txn_judge)
     cairn_test(test_${name} SOURCES test_${name}.c LIBS fsm_fixture)
 endforeach()
 cairn_test(test_managed_groups SOURCES test_managed_groups.c LIBS fsm_fixture LINK_OPTIONS -Wl,--wrap=malloc -Wl,--wrap=calloc)

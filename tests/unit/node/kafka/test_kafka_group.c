@@ -33,8 +33,17 @@ static void the_coordinator_is_found_in_every_version(void **state)
 }
 
 /* All requests from the first join to the deletion of the group, in each version. */
+static void write_record(uint32_t partition)
+{
+    struct door_conn *c = door_connect(&d, door_leader(&d, &topic, partition));
+
+    assert_int_equal(door_produce(c, &topic, partition, 10), 0);
+    door_disconnect(c);
+}
+
 static void a_members_life_in_every_version(void **state)
 {
+    write_record(1); /* an empty partition would get an offset */
     for (int16_t version = 0; version <= 9; version++) {
         char group[8];
         char member[CONSUMER_MEMBER_ID_MAX + 1];
@@ -629,6 +638,8 @@ static void a_stopped_group_lists_added_partitions_but_stores_nothing(void **sta
 {
     char member[CONSUMER_MEMBER_ID_MAX + 1];
 
+    write_record(0); /* empty partitions would get offsets */
+    write_record(1);
     commit_as_member("g", member, subscribe("g", 't', member));
     assert_int_equal(ask_leave(3, "g", member), 0);
     assert_int_equal(list_offsets("g").partitions_count, 2);
@@ -656,6 +667,7 @@ static void only_groups_that_commit_in_a_topic_start_added_partitions_at_the_beg
 {
     char member[CONSUMER_MEMBER_ID_MAX + 1];
 
+    write_record(1); /* an empty partition would get an offset */
     commit_as_member("running", member, subscribe("running", 't', member));
     commit_as_member("other", member, subscribe("other", 'u', member));
     subscribe("listener", 't', member);
@@ -663,6 +675,7 @@ static void only_groups_that_commit_in_a_topic_start_added_partitions_at_the_beg
     assert_int_equal(ask_leave(3, "stopped", member), 0);
     grow_topic(5);
     assert_int_equal(committed("running", 4), 0);
+    write_record(4);
     commit_as_member("late", member, subscribe("late", 't', member));
     grow_topic(6);
     grow_topic(8);

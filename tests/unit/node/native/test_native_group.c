@@ -410,6 +410,8 @@ static void commits_come_back_as_they_were_made(void **state)
     Cairn__Native__CommitOffset *part;
     uint8_t big[CONSUMER_COMMIT_METADATA_MAX + 1] = {0};
 
+    assert_int_equal(door_produce(c, &topic, 0, 100), 0); /* empty partitions would get offsets */
+    assert_int_equal(door_produce(c, &topic, 2, 100), 0);
     commit_init(&commit, "g", member, generation);
     part = commit_add(&commit, &topic, 3, 42);
     part->leader_epoch = 5;
@@ -662,7 +664,7 @@ static void lag_outlives_the_members(void **state)
     assert_int_equal(r->groups[0]->n_partitions, 4);
     for (size_t i = 0; i < 4; i++) {
         const Cairn__Native__PartitionLag *part = r->groups[0]->partitions[i];
-        assert_int_equal(part->offset, part->partition == 1 ? 0 : -1);
+        assert_int_equal(part->offset, part->partition == 0 ? -1 : 0); /* the others were empty at its commit */
         assert_int_equal(part->lag, part->partition == 0 ? 3 : 0);
     }
     freed(r);

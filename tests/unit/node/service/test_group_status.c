@@ -812,6 +812,7 @@ static void dead_letters_are_open_then_expiring_then_lost(void **state)
 {
     struct uuid failed = enable_retries("1");
 
+    set_topic_config("dlq.g", "retention.hold.unfinished", "false");
     set_topic_config("dlq.g", "retention.ms", "200000");
     write_records(&failed, 0, 3); /* no group has ever existed */
     assert_true(warns_after(120000, "group_dead_letters", "has 3 open dead letters; the oldest is 2 min old"));
