@@ -37,9 +37,7 @@ enum loss_rule loss_rule_of(const char *key)
 
 bool loss_depends_on(const char *key)
 {
-    return loss_rule_of(key) != LOSS_NONE || strcmp(key, UNDELETE_RETENTION) == 0 ||
-           strcmp(key, BACKUP_RETENTION) == 0 ||
-           strcmp(key, "errors.deadletterqueue.group.enable") == 0; /* it decides which policy is inherited */
+    return loss_rule_of(key) != LOSS_NONE || strcmp(key, UNDELETE_RETENTION) == 0 || strcmp(key, BACKUP_RETENTION) == 0;
 }
 
 static const char *value_of(const struct topic_change *c, const struct loss_key *k, bool after)

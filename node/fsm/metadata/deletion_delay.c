@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "node/fsm/metadata/metadata_fsm.h"
+#include "node/fsm/metadata/queue_rules.h"
 #include "node/fsm/metadata/topic_config.h"
 #include "proto/base/mutant.h"
 
@@ -10,7 +11,7 @@ static const char *const limit_keys[DELETION_LIMITS] = {
     [DELETION_RETENTION_MS] = "retention.ms",         [DELETION_RETENTION_BYTES] = "retention.bytes",
     [DELETION_BY_ARRIVAL] = "retention.by.timestamp", [DELETION_HOLD_BYTES] = "retention.hold.max.bytes",
     [DELETION_HOLDERS] = "retention.hold.groups",     [DELETION_COMPACTION_LAG_MS] = "min.compaction.lag.ms",
-    [DELETION_TOMBSTONE_MS] = "delete.retention.ms",
+    [DELETION_TOMBSTONE_MS] = "delete.retention.ms",  [DELETION_UNFINISHED] = "retention.hold.unfinished",
 };
 
 static int64_t limit_of(int64_t config)
@@ -23,8 +24,10 @@ static int64_t config_of(int64_t limit)
     return limit == INT64_MAX ? -1 : limit;
 }
 
-static struct deletion_limits limits_of(const struct metadata_topic_rules *rules)
+static struct deletion_limits limits_of(const struct metadata_topic *t)
 {
+    const struct metadata_topic_rules *rules = &t->rules;
+
     return (struct deletion_limits){{
         [DELETION_RETENTION_MS] = limit_of(rules->retention_ms),
         [DELETION_RETENTION_BYTES] = limit_of(rules->retention_bytes),
@@ -33,6 +36,7 @@ static struct deletion_limits limits_of(const struct metadata_topic_rules *rules
         [DELETION_HOLDERS] = (int64_t)rules->hold.list_id,
         [DELETION_COMPACTION_LAG_MS] = rules->compacts ? rules->compaction.lag_min_ms : INT64_MAX,
         [DELETION_TOMBSTONE_MS] = rules->compacts ? rules->compaction.tombstone_ms : INT64_MAX,
+        [DELETION_UNFINISHED] = queue_unfinished_hold(t) != UNFINISHED_EXPIRE,
     }};
 }
 
@@ -63,7 +67,7 @@ static const char *value_named(const Cairn__Command__MetadataCommand *command, c
 struct deletion_limits deletion_delay_changing(const struct metadata_topic *t,
                                                const Cairn__Command__MetadataCommand *command)
 {
-    struct deletion_limits old = limits_of(&t->rules);
+    struct deletion_limits old = limits_of(t);
     const char *holders = value_named(command, limit_keys[DELETION_HOLDERS]);
 
     if (holders != NULL && topic_config_list_has_all(holders, metadata_topic_config(t, limit_keys[DELETION_HOLDERS]))) {
@@ -88,7 +92,7 @@ void deletion_delay_changed(struct metadata_topic *t, const Cairn__Command__Meta
 {
     const Cairn__Command__DeletionDelay *asked = command->delay; /* NULL: the change is confirmed */
     struct deletion_delay *delay = &t->delay;
-    struct deletion_limits now = limits_of(&t->rules);
+    struct deletion_limits now = limits_of(t);
     bool has_ended = asked != NULL && (asked->since_ms >= delay->until_ms || MUTANT(DELAY_FORGETS_FIRST_LIMIT));
     bool is_needed = false;
 
@@ -111,7 +115,7 @@ void deletion_delay_changed(struct metadata_topic *t, const Cairn__Command__Meta
 
 struct delayed_rules deletion_delay_rules(const struct metadata_topic *t)
 {
-    struct deletion_limits now = limits_of(&t->rules);
+    struct deletion_limits now = limits_of(t);
     struct deletion_limits during = limits_during(&t->delay, now);
     struct delayed_rules rules = {
         .since_ms = t->delay.since_ms,
@@ -126,7 +130,8 @@ struct delayed_rules deletion_delay_rules(const struct metadata_topic *t)
     if (t->delay.until_ms == 0) {
         return (struct delayed_rules){};
     }
-    if (t->delay.before.of[DELETION_HOLD_BYTES] > 0) { /* nobody asks the earlier holders what they still need */
+    /* Nobody asks the earlier holders what they still need. */
+    if (t->delay.before.of[DELETION_HOLD_BYTES] > 0 || keeps_less(&now, &during, DELETION_UNFINISHED)) {
         rules.retention_ms = -1;
         rules.retention_bytes = -1;
     }

@@ -22,6 +22,7 @@ enum deletion_limit {
     DELETION_HOLDERS, /* retention_hold.list_id. Any other list may keep less; 0: nobody can lose a hold */
     DELETION_COMPACTION_LAG_MS,
     DELETION_TOMBSTONE_MS,
+    DELETION_UNFINISHED, /* 1 while open dead letters and unread retries are kept, or 0 */
     DELETION_LIMITS
 };
 

@@ -14,7 +14,6 @@
 #include "node/service/task/job.h"
 #include "node/service/task/peer.h"
 #include "node/shard/hold/retention_hold.h"
-#include "node/shard/shard_internal.h"
 #include "proto/native/cluster.pb-c.h"
 
 #define PAUSE_MS 5000
@@ -246,7 +245,7 @@ static void list_topics(struct task *t)
     bool visits_retries = now_ms >= visits->next_ms || visits->revision != metadata_fsm_revision(m);
 
     if (visits_retries) {
-        visits->next_ms = now_ms + cluster_shards(service_cluster(t->service))->retention_check_ms;
+        visits->next_ms = now_ms + shards_retention_check_ms(cluster_shards(service_cluster(t->service)));
         visits->revision = metadata_fsm_revision(m);
     }
     r->topics = task_alloc(t, 2 * (size_t)metadata_fsm_topic_count(m), sizeof *r->topics);

@@ -44,17 +44,22 @@ static int setup_small_log(void **state)
     return open_cluster(1, 8 << 20);
 }
 
-static int alter_unconfirmed(const char *key, const char *value)
+static int alter_topic_unconfirmed(const char *name, const char *key, const char *value)
 {
     Cairn__Native__AlterTopicRequest m = CAIRN__NATIVE__ALTER_TOPIC_REQUEST__INIT;
     Cairn__Native__KeyValue config = CAIRN__NATIVE__KEY_VALUE__INIT;
 
     config.key = TEXT(key);
     config.value = TEXT(value);
-    m.name = TEXT("t");
+    m.name = TEXT(name);
     m.configs = &(Cairn__Native__KeyValue *){&config};
     m.n_configs = 1;
     return access_call(admin, CALL_ALTER_TOPIC, &m.base);
+}
+
+static int alter_unconfirmed(const char *key, const char *value)
+{
+    return alter_topic_unconfirmed("t", key, value);
 }
 
 static const struct partition_fsm *state_after(uint64_t ms)
@@ -107,6 +112,21 @@ static void a_confirmation_is_only_for_its_own_change(void **state)
     assert_int_equal(log_start_after(1000), 0);
     set_topic_config("t", "retention.ms", "7");
     assert_int_equal(log_start_after(0), RECORDS);
+}
+
+static void unread_retries_wait_too(void **state)
+{
+    struct uuid retry;
+
+    assert_int_equal(door_create_topic(&d, "g.retry", 1, 1, &retry), 0);
+    write_records(&retry, 0, RECORDS);
+    set_topic_config("g.retry", "errors.deadletterqueue.group.enable", "true");
+    set_topic_config("g.retry", "retention.ms", "1");
+    assert_int_equal(alter_topic_unconfirmed("g.retry", "retention.hold.unfinished", "false"), 0);
+    door_run(&d, DELAY_MS - 5000);
+    assert_int_equal(partition_fsm_log_start(partition_state(leader_partition(&retry))), 0);
+    door_run(&d, 10000);
+    assert_int_equal(partition_fsm_log_start(partition_state(leader_partition(&retry))), RECORDS);
 }
 
 static void compaction_waits_too(void **state)
@@ -183,6 +203,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(a_new_leader_keeps_the_delay, setup_three_nodes, teardown),
         cmocka_unit_test_setup_teardown(a_confirmation_is_only_for_its_own_change, setup_one_node, teardown),
         cmocka_unit_test_setup_teardown(compaction_waits_too, setup_one_node, teardown),
+        cmocka_unit_test_setup_teardown(unread_retries_wait_too, setup_one_node, teardown),
         cmocka_unit_test_setup_teardown(a_group_that_loses_its_hold_keeps_it_meanwhile, setup_one_node, teardown),
         cmocka_unit_test_setup_teardown(a_change_to_kafkas_ages_waits_too, setup_one_node, teardown),
         cmocka_unit_test_setup_teardown(a_full_log_does_not_wait, setup_small_log, teardown),
