@@ -274,6 +274,9 @@ static bool write_decimal_bytes(struct encoder *e, const struct avro_type *t, co
 static bool write_standard(struct encoder *e, const struct avro_type *t, const json_t *value)
 {
     if (json_exact_string(value) != NULL && avro_is_decimal(t)) {
+        if (e->decimal_text && !decimal_parse(json_string_value(value), &(struct decimal){0})) {
+            return fail(e, "send a decimal as 12.34 or \"12.34\"; its bytes need http.produce.strict.decimals=false");
+        }
         return e->decimal_text ? avro_logical_write(t, value, e->out) : write_decimal_bytes(e, t, value);
     }
     if (json_exact_string(value) != NULL && t->kind == AVRO_FIXED && json_string_length(value) <= 2 * (size_t)t->size) {

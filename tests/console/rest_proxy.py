@@ -286,16 +286,15 @@ def avro_values_keep_their_meaning(s):
         (["null", "long", strings], {"long": "a"}, None),
         (["string", "bytes"], "a", None),
         ("bytes", "abc", "616263"),
-        (decimal, "\x04\xd2", "04d2"),
-        (decimal, "12", "3132"),
+        (decimal, "\x04\xd2", None),
+        (decimal, "25", "09c4"),
         (decimal, 12.34, "04d2"),
         (["null", decimal], {"bytes": 12.34}, "020404d2"),
-        (decimal, "12.34", None),
-        (decimal | {"precision": 9}, "1.5", None),
-        (decimal | {"precision": 9}, "100", None),
-        (decimal | {"precision": 9}, "1e2", None),
+        (decimal, "12.34", "04d2"),
+        (decimal, "5", "01f4"),
+        (decimal, "1.234", None),
         (["float", "double"], 0.1, None),
-        (["null", decimal], "12.34", None),
+        (["null", decimal], "12.34", "020404d2"),
         (decimal, 12.345, None),
         (decimal, "\x7f\xff\xff", None),
         (date, 1, "02"),
@@ -318,11 +317,11 @@ def avro_values_keep_their_meaning(s):
     same("only stored records register their schema", subjects, {f"row{i}" for i, row in enumerate(rows) if row[2]})
 
 
-def an_ambiguous_decimal_names_the_setting(s):
+def a_decimal_in_bytes_names_the_setting(s):
     s.run("topic create ambiguous --partitions 1")
     decimal = json.dumps({"type": "bytes", "logicalType": "decimal", "precision": 6, "scale": 2})
-    (report,) = v3(s, "ambiguous", {"value": {"type": "AVRO", "schema": decimal, "data": "12.34"}})
-    check("set http.produce.strict.decimals" in report["message"], report)
+    (report,) = v3(s, "ambiguous", {"value": {"type": "AVRO", "schema": decimal, "data": "\x04\xd2"}})
+    check("http.produce.strict.decimals=false" in report["message"], report)
 
 
 def refused_records_register_nothing(s):
@@ -696,7 +695,7 @@ def settings_change_decimals_and_keys():
     }
     decimal = json.dumps(["null", {"type": "bytes", "logicalType": "decimal", "precision": 6, "scale": 2}])
     with Scene(sys.argv[1], nodes=1) as s:
-        s.nodes[1].config |= {"http.produce.strict.decimals": "true", "http.produce.jackson.keys": "true"}
+        s.nodes[1].config |= {"http.produce.strict.decimals": "false", "http.produce.jackson.keys": "true"}
         s.begin()
         s.cluster_id = s.api("/v3/clusters")["data"][0]["cluster_id"]
         for topic in "keys", "amounts":
@@ -711,10 +710,11 @@ def settings_change_decimals_and_keys():
         stored = s.read("keys", "--schema")
         same("keys", [r["key"] for r in stored], list(keys.values()) * 3)
         same("values stay exact", stored[0]["value"], "2.50")
-        amounts = "5", {"bytes": "12.34"}, 0.5, "\x04\xd2", "1.234"
+        amounts = "5", {"bytes": "\x04\xd2"}, 0.5, "12.34", "1.5", "100", "1e2", "\x7f\xff\xff"
         reports = v3(s, "amounts", *({"value": {"type": "AVRO", "schema": decimal, "data": a}} for a in amounts))
-        same("results", codes(reports), [200, 200, 200, 400, 400])
-        same("amounts", values(s, "amounts", "--schema"), ['"5.00"', '"12.34"', '"0.50"'])
+        same("results", codes(reports), [200] * 3 + [400] * 5)
+        check("set http.produce.strict.decimals" in reports[3]["message"], reports[3])
+        same("amounts", values(s, "amounts", "--schema"), ['"0.53"', '"12.34"', '"0.50"'])
 
 
 def main():
@@ -731,7 +731,7 @@ def main():
             schemas_encode,
             protobuf_keeps_json_names,
             avro_values_keep_their_meaning,
-            an_ambiguous_decimal_names_the_setting,
+            a_decimal_in_bytes_names_the_setting,
             refused_records_register_nothing,
             rules_of_the_destination_apply,
             conditions_get_a_warning,

@@ -84,7 +84,6 @@ def try_schema(s, registry, schema, begin):
 def main(build_dir, count, seed=None):
     seed = seed or str(random.getrandbits(32))
     with Scene(build_dir, nodes=1) as s:
-        s.nodes[1].config["http.produce.strict.decimals"] = "true"
         s.begin()
         s.cluster_id = s.api("/v3/clusters")["data"][0]["cluster_id"]
         s.api("/config", "PUT", {"compatibility": "NONE"})
