@@ -4,9 +4,11 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <termios.h>
 #include <unistd.h>
 
 #define READ_SIZE (1u << 20)
+#define TERMINAL_LINE_BYTES 4095 /* Linux drops the rest of a longer line, except its newline */
 
 void lines_init(struct lines *l, int fd, bool exact)
 {
@@ -95,6 +97,17 @@ static enum lines_result decode(struct lines *l, size_t size)
     return LINES_OK;
 }
 
+/* Whether the @size bytes that were just read are a line which has filled a terminal's buffer. */
+static bool is_cut_by_terminal(const struct lines *l, size_t size)
+{
+    struct termios terminal;
+
+    if (size > 0 && l->buffer[l->end + size - 1] == '\n') {
+        size--;
+    }
+    return size >= TERMINAL_LINE_BYTES && tcgetattr(l->fd, &terminal) == 0 && (terminal.c_lflag & ICANON) != 0;
+}
+
 enum lines_result lines_read(struct lines *l)
 {
     ssize_t n;
@@ -113,6 +126,10 @@ enum lines_result lines_read(struct lines *l)
     n = read(l->fd, l->buffer + l->end, READ_SIZE);
     if (n < 0) {
         return errno == EINTR || errno == EAGAIN ? LINES_OK : fail(l, strerror(errno));
+    }
+    if (is_cut_by_terminal(l, (size_t)n)) {
+        (void)tcflush(l->fd, TCIFLUSH); /* or the shell would run the rest of what was pasted */
+        return fail(l, "the terminal has cut the next line at 4,095 bytes; pass it in a file instead");
     }
     l->eof = n == 0;
     l->end += (size_t)n;
