@@ -1,10 +1,10 @@
 /* Plans topics. A declared topic has exactly the declared configs. Its owner is the config managed.by=NAME/TOPIC, which
  * names the topic so that a copy under another name, from a restore or an undelete, has no owner. */
 #include <stdlib.h>
-#include <strings.h>
 
 #include "client/cli/apply/plan.h"
 #include "client/cli/output/ui.h"
+#include "client/cli/topics/topic_configs.h"
 
 #define PARTITIONER "once.partitioner"
 #define SCHEDULE_TARGET "schedule.target"
@@ -18,26 +18,6 @@ static const char *owner_of(const Topic *t)
     const char *slash = value != NULL ? strchr(value, '/') : NULL;
 
     return slash != NULL && text_is(slash + 1, t->name) ? apply_copy(value, (size_t)(slash - value)) : "";
-}
-
-/* Nodes remove the blanks in lists, and write booleans in lower case. */
-static bool same_value(const char *stored, const char *wanted)
-{
-    if (stored == NULL || strcmp(stored, wanted) == 0) {
-        return stored != NULL;
-    }
-    if (text_is(stored, "true") || text_is(stored, "false")) {
-        return strcasecmp(stored, wanted) == 0;
-    }
-    for (const char *at = wanted; *at != '\0'; at++) {
-        size_t blanks = strspn(at, " \t");
-        if (blanks > 0 && (at[blanks] == ',' || (at > wanted && at[-1] == ','))) {
-            at += blanks - 1;
-        } else if (*stored++ != *at) {
-            return false;
-        }
-    }
-    return *stored == '\0';
 }
 
 static const char *count_text(uint32_t n)
@@ -337,7 +317,7 @@ static void alter(struct plan *p, const struct item *declared, const Topic *now)
                 now->partitions);
     }
     for (size_t i = 0; i < wanted->n_configs; i++) {
-        if (!same_value(topic_config(now, wanted->configs[i]->key), wanted->configs[i]->value)) {
+        if (!topic_config_equals(topic_config(now, wanted->configs[i]->key), wanted->configs[i]->value)) {
             APPEND(changes.configs, changes.n_configs, wanted->configs[i]);
         }
     }

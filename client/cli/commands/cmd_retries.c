@@ -8,6 +8,7 @@
 #include "client/cli/groups/queue_print.h"
 #include "client/cli/groups/retry_topics.h"
 #include "client/cli/groups/share_start.h"
+#include "client/cli/topics/existing_topic.h"
 #include "client/cli/topics/undelete_warning.h"
 #include "client/src/admin/admin_config.h"
 
@@ -116,7 +117,7 @@ static int set_configs(struct cli *cli, const char *group, bool on, const struct
     return rv;
 }
 
-/* A failed record is larger than it was, by its new headers. A topic that exists keeps its size and retention. */
+/* A failed record is larger than it was, by its new headers. */
 static int make_topic(struct cli *cli, const char *begin, const char *end, uint32_t partitions,
                       struct cairn_error *error)
 {
@@ -132,8 +133,7 @@ static int make_topic(struct cli *cli, const char *begin, const char *end, uint3
     if (rv == 0) {
         undelete_warn_of_new_topic(cli, name);
     }
-    return rv == CAIRN_ERR_TOPIC_EXISTS ? cairn_admin_alter_topic(cli->client, name, configs, 1, cli->timeout_ms, error)
-                                        : rv;
+    return rv == CAIRN_ERR_TOPIC_EXISTS ? existing_topic_adopt(cli, &spec, error) : rv;
 }
 
 static int check_existing_topics(struct cli *cli, const char *group, const struct retries_args *a)

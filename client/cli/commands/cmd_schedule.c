@@ -6,6 +6,7 @@
 #include "client/cli/commands/commands.h"
 #include "client/cli/output/json.h"
 #include "client/cli/schedules/schedules.h"
+#include "client/cli/topics/existing_topic.h"
 #include "client/cli/topics/topic_configs.h"
 #include "proto/native/merge.h"
 
@@ -33,7 +34,7 @@ static const struct arg create_table[] = {
     {"config", 'c', ARG_LIST, offsetof(struct create_args, configs), "NAME=VALUE",
      "a setting of the topic, such as schedule.max.pending; may be repeated"},
     {"if-missing", 0, ARG_FLAG, offsetof(struct create_args, if_missing), NULL,
-     "do nothing if the schedule topic exists already with this target"},
+     "succeed if the schedule topic exists already, with this target and the given configs"},
     {"dry-run", 0, ARG_FLAG, offsetof(struct create_args, dry_run), NULL,
      "only check whether the topic could be created"},
     {0},
@@ -70,23 +71,15 @@ static void copy_size_limit(const struct cairn_topic_info *target, struct cairn_
     }
 }
 
-static int confirm_existing(struct cli *cli, const char *name, const char *target)
+/* What was copied from the target is not compared, because the target may have changed since. */
+static int confirm_existing(struct cli *cli, const struct create_args *a, const struct cairn_topic_spec *spec)
 {
-    Cairn__Native__DescribeSchedulesResponse *m;
-    struct cairn_error error;
-    int rv = EXIT_OK;
+    struct cairn_topic_spec named = *spec;
 
-    if (schedules_describe(cli, name, NULL, cli_left_ms(cli), &m, &error) != 0) {
-        return cli_fail(&error);
-    }
-    const char *actual = m->schedules[0]->target;
-    if (strcmp(actual, target) != 0) {
-        (void)fprintf(stderr, "cairn: schedule topic %s exists, but its target is %s\n", name,
-                      actual[0] != '\0' ? escaped(actual) : "hidden: that needs describe-configs on it");
-        rv = EXIT_FAILED;
-    }
-    message_free(m);
-    return rv;
+    named.config_count = a->configs.count + (a->partitioner != NULL ? 2 : 1);
+    named.partitions = a->partitions;
+    named.replication = a->replication;
+    return existing_topic_check(cli, &named);
 }
 
 static int create(struct cli *cli, const struct create_args *a, const struct cairn_topic_spec *spec)
@@ -97,7 +90,7 @@ static int create(struct cli *cli, const struct create_args *a, const struct cai
     if (code != 0 && !(code == CAIRN_ERR_TOPIC_EXISTS && a->if_missing)) {
         return cli_fail(&error);
     }
-    int rv = code != 0 ? confirm_existing(cli, spec->name, a->target) : EXIT_OK;
+    int rv = code != 0 ? confirm_existing(cli, a, spec) : EXIT_OK;
     if (rv != EXIT_OK) {
         return rv;
     }

@@ -2,6 +2,7 @@
 #include "client/cli/cli.h"
 #include "client/cli/commands/commands.h"
 #include "client/cli/output/json.h"
+#include "client/cli/topics/existing_topic.h"
 #include "client/cli/topics/once_options.h"
 #include "client/cli/topics/topic_configs.h"
 
@@ -24,7 +25,7 @@ static const struct arg create_table[] = {
      "a setting of the topic; may be repeated"},
     ARGS_ONCE(struct create_args),
     {"if-missing", 0, ARG_FLAG, offsetof(struct create_args, if_missing), NULL,
-     "do nothing if the topic exists already"},
+     "succeed if the topic exists already, with the given configs and at least the given partitions and replicas"},
     {"dry-run", 0, ARG_FLAG, offsetof(struct create_args, validate_only), NULL,
      "only check whether the topic could be created"},
     {0},
@@ -59,9 +60,13 @@ static int run_create(struct cli *cli, const struct command *command, int argc, 
     if (rv != 0 && !(rv == CAIRN_ERR_TOPIC_EXISTS && a.if_missing)) {
         return cli_fail(&error);
     }
+    int status = rv != 0 ? existing_topic_check(cli, &spec) : EXIT_OK;
+    if (status != EXIT_OK) {
+        return status;
+    }
     if (cli->json) {
         json_print(json_pack("{s:s, s:b}", "topic", spec.name, "created", rv == 0 && !a.validate_only));
-    } else if (a.validate_only) {
+    } else if (a.validate_only && rv == 0) {
         printf("Topic %s could be created.\n", spec.name);
     } else {
         printf(rv == 0 ? "Created topic %s.\n" : "Topic %s exists.\n", spec.name);

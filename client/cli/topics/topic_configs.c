@@ -49,3 +49,35 @@ int topic_configs_parse(const struct command *command, const struct arg_list *li
     }
     return EXIT_OK;
 }
+
+const char *topic_config_effective(const struct cairn_topic_info *topic, const char *name)
+{
+    const Cairn__Native__DescribeTopicResponse *answer = admin_answer_of(topic);
+
+    for (size_t i = 0; i < answer->topic->n_effective_configs; i++) {
+        if (strcmp(answer->topic->effective_configs[i]->key, name) == 0) {
+            return answer->topic->effective_configs[i]->value;
+        }
+    }
+    return NULL;
+}
+
+/* Nodes remove the blanks in lists, and write booleans in lower case. */
+bool topic_config_equals(const char *stored, const char *wanted)
+{
+    if (stored == NULL || strcmp(stored, wanted) == 0) {
+        return stored != NULL;
+    }
+    if (strcmp(stored, "true") == 0 || strcmp(stored, "false") == 0) {
+        return strcasecmp(stored, wanted) == 0;
+    }
+    for (const char *at = wanted; *at != '\0'; at++) {
+        size_t blanks = strspn(at, " \t");
+        if (blanks > 0 && (at[blanks] == ',' || (at > wanted && at[-1] == ','))) {
+            at += blanks - 1;
+        } else if (*stored++ != *at) {
+            return false;
+        }
+    }
+    return *stored == '\0';
+}

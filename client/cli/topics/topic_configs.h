@@ -17,4 +17,9 @@ int topic_create(struct cli *cli, const struct cairn_topic_spec *spec, struct ca
 int topic_configs_parse(const struct command *command, const struct arg_list *list, struct cairn_setting *settings,
                         char (*names)[TOPIC_CONFIG_NAME_SIZE]);
 
+/* The value of a config in a described topic, even if it is a default. NULL: the user may not see it. */
+const char *topic_config_effective(const struct cairn_topic_info *topic, const char *name);
+/* Whether the nodes would store @wanted as @stored, which may be NULL. */
+bool topic_config_equals(const char *stored, const char *wanted);
+
 #endif
