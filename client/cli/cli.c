@@ -109,10 +109,16 @@ int cli_open(struct cli *cli)
 
 int cli_open_in_rack(struct cli *cli, const struct arg_list *given)
 {
+    return cli_open_as(cli, "", given);
+}
+
+int cli_open_as(struct cli *cli, const char *client_id, const struct arg_list *given)
+{
     struct cairn_options *options = cairn_options_new();
     struct cairn_error error;
-    int rv = profile_read(cli, options);
 
+    (void)cairn_options_set(options, "client_id", client_id);
+    int rv = profile_read(cli, options);
     for (size_t i = 0; given != NULL && i < given->count; i++) {
         const char *rack = rack_of(given->items[i]);
         if (rack != NULL) { /* it replaces the profile's, however that is spelled */
@@ -165,6 +171,18 @@ void cli_producer_options(const struct cli *cli, struct cairn_options *options)
     cli_option_set(options, "max_block_ms", cli->timeout_ms);
     (void)cairn_options_set(options, "delivery_timeout_ms", "30s");
     (void)cairn_options_set(options, "choose_partitions", "true"); /* no command leaves one unset */
+}
+
+const char *cli_option_given(const struct arg_list *list, const char *name)
+{
+    size_t length = strlen(name);
+
+    for (size_t i = list->count; i-- > 0;) {
+        if (strncmp(list->items[i], name, length) == 0 && list->items[i][length] == '=') {
+            return list->items[i] + length + 1;
+        }
+    }
+    return NULL;
 }
 
 void cli_option_set(struct cairn_options *options, const char *name, unsigned long long value)

@@ -30,6 +30,8 @@ int cli_partition(const struct command *command, char *text, uint32_t *partition
 int cli_open(struct cli *cli);
 /* The same, with the client's rack from @given, the items of --option. */
 int cli_open_in_rack(struct cli *cli, const struct arg_list *given);
+/* The same, with this client id unless the profile has one. */
+int cli_open_as(struct cli *cli, const char *client_id, const struct arg_list *given);
 /* What is left of --timeout, at least 1. */
 uint32_t cli_left_ms(const struct cli *cli);
 /* The cluster has answered, and the command has more questions: --timeout begins anew. */
@@ -47,6 +49,8 @@ int cli_confirm_if_wanted(struct cli *cli, bool yes, const char *action, const c
 int cli_options(const struct command *command, const struct arg_list *list, struct cairn_options *options);
 /* Sets the defaults for a command's producer, which gives up sooner than that of a service. */
 void cli_producer_options(const struct cli *cli, struct cairn_options *options);
+/* The value of the last item "@name=value" in @list; NULL: there is none. */
+const char *cli_option_given(const struct arg_list *list, const char *name);
 void cli_option_set(struct cairn_options *options, const char *name, unsigned long long value);
 
 #endif

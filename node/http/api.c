@@ -274,6 +274,7 @@ void api_free(struct api_call *c)
         drop_parts(c);
         message_free(c->request);
         json_decref(c->given);
+        free(c->sample);
         free(c);
     }
 }

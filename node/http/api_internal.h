@@ -48,6 +48,7 @@ struct api_call {
     json_t *details; /* further keys for the answer with the error, set by the route's answer(); may be NULL */
     bool audited;    /* a search has many steps, and one event */
     unsigned stalls; /* steps of a search in a row */
+    struct key_sample *sample; /* of the topic that gets a record; owned */
     struct service *service;
     const struct service_context *ctx;
     const struct service_session *session; /* see api_run() */

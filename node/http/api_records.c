@@ -5,12 +5,15 @@
 #include "node/fsm/metadata/schedule_routes.h"
 #include "node/http/api_internal.h"
 #include "node/service/schedule/schedule_delay.h"
+#include "node/service/service_rights.h"
 #include "node/service/service_view.h"
+#include "proto/api/key_sample.h"
 #include "proto/base/base64.h"
 #include "proto/native/trace.h"
 #include "proto/record/record_builder.h"
 
 #define RECORD_MAX_BYTES 500000u /* with its batch and its request, it fits into a call that is passed on */
+#define SAMPLE_STEPS_MAX 12      /* about 3 s, in which a partition finds a new leader if it can */
 
 /* ---- produce ---- */
 
@@ -104,11 +107,9 @@ static bool build_batch(struct api_call *c, const struct metadata_topic *t, uint
     return c->error == 0;
 }
 
-/* Keys map to partitions as in Kafka's Java client, unless the topic has another partitioner. */
-static uint32_t choose_partition(const struct api_call *c, const struct metadata_topic *t)
+static uint32_t choose_partition(const struct api_call *c, const struct metadata_topic *t, uint8_t partitioner)
 {
     const Cairn__Native__NewRecord *m = c->request;
-    uint8_t partitioner = schedule_partitioner_of(service_metadata(c->service), t);
 
     if (api_is_given(c, "partition")) {
         return m->partition;
@@ -133,19 +134,15 @@ static ProtobufCBinaryData id_of(const struct metadata_topic *t)
     return (ProtobufCBinaryData){sizeof t->id, (uint8_t *)(uintptr_t)t->id.bytes};
 }
 
-void api_ask_produce(struct api_call *c)
+static void produce(struct api_call *c, const struct metadata_topic *t, uint8_t partitioner)
 {
-    const struct metadata_topic *t = api_find_topic(c, ((Cairn__Native__NewRecord *)c->request)->topic);
     Cairn__Native__ProducePartition part = CAIRN__NATIVE__PRODUCE_PARTITION__INIT;
     Cairn__Native__ProduceRequest m = CAIRN__NATIVE__PRODUCE_REQUEST__INIT;
     Cairn__Native__ProducePartition *parts = &part;
     ProtobufCBinaryData batch;
     uint8_t *memory;
 
-    if (t == NULL || !decode_record(c, c->request)) {
-        return;
-    }
-    part.partition = choose_partition(c, t);
+    part.partition = choose_partition(c, t, partitioner);
     memory = malloc(RECORD_MAX_BYTES);
     if (memory == NULL) {
         c->error = ERR_NOMEM;
@@ -158,6 +155,83 @@ void api_ask_produce(struct api_call *c)
         api_ask_with_payload(c, &m, batch);
     }
     free(memory);
+}
+
+static void produce_like_sample(struct api_call *c)
+{
+    const struct metadata_topic *t = api_find_topic(c, ((Cairn__Native__NewRecord *)c->request)->topic);
+
+    if (t == NULL) {
+        return;
+    }
+    unsigned fits = key_sample_fits(c->sample, t->n_partitions);
+    if (fits == 0) {
+        api_fail(c, ERR_INVALID,
+                 "no known hash gives the topic's newest keys their partitions, so this record could be separated from "
+                 "the others of its key: choose a partition");
+        return;
+    }
+    produce(c, t, key_hash_choose(fits));
+}
+
+/* Takes the answer to the last step of the search, if there was one, and asks for the next. */
+static void sample_keys(struct api_call *c)
+{
+    const char *topic = ((Cairn__Native__NewRecord *)c->request)->topic;
+    Cairn__Native__SearchResponse *last = NULL;
+
+    if (c->n_parts > 0 && c->parts[0].error != 0) {
+        return; /* that is the answer */
+    }
+    if (c->n_parts > 0) {
+        last = c->parts[0].answer;
+        c->n_parts = 0;
+    }
+    if (last != NULL && !key_sample_take(c->sample, last)) {
+        produce_like_sample(c);
+    } else if (c->sample->steps == SAMPLE_STEPS_MAX) {
+        api_fail(c, ERR_LEADER_NOT_READY,
+                 "the topic's keys cannot be read to find their hash: try again, or choose a partition");
+    } else {
+        const Cairn__Native__SearchRequest request = key_sample_request(c->sample, topic, last);
+        c->then = sample_keys;
+        api_ask(c, &request);
+    }
+    message_free(last);
+}
+
+/* The topic's configs say which hash it has. */
+static bool has_partitioner(const struct metadata_topic *t, uint8_t partitioner)
+{
+    for (uint32_t i = 0; i < t->n_configs; i++) {
+        if (strcmp(t->configs[i].key, "once.partitioner") == 0 && strcmp(t->configs[i].value, "murmur2") == 0) {
+            return true;
+        }
+    }
+    return partitioner != ONCE_MURMUR2 || t->rules.schedule.enabled || t->rules.once.window_ms != 0;
+}
+
+void api_ask_produce(struct api_call *c)
+{
+    Cairn__Native__NewRecord *m = c->request;
+    const struct metadata_topic *t = api_find_topic(c, m->topic);
+
+    if (t == NULL || !decode_record(c, m)) {
+        return;
+    }
+    bool needs_hash = m->key.data != NULL && !api_is_given(c, "partition") && t->n_partitions > 1;
+    bool may_read = service_may(c->service, c->ctx, ACL_READ, ACL_TOPIC, t->name);
+    uint8_t partitioner = schedule_partitioner_of(service_metadata(c->service), t);
+    if (!needs_hash || !may_read || has_partitioner(t, partitioner)) {
+        produce(c, t, partitioner);
+        return;
+    }
+    c->sample = calloc(1, sizeof *c->sample);
+    if (c->sample == NULL) {
+        c->error = ERR_NOMEM;
+        return;
+    }
+    sample_keys(c);
 }
 
 json_t *api_produced(struct api_call *c)

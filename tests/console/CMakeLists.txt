@@ -19,3 +19,5 @@ add_test(NAME console_keycloak COMMAND /usr/bin/python3 -B ${CMAKE_CURRENT_SOURC
 set_tests_properties(console_keycloak PROPERTIES LABELS full TIMEOUT 1800 PROCESSORS 2)
 add_test(NAME rest_proxy COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/rest_proxy.py ${CMAKE_BINARY_DIR})
 set_tests_properties(rest_proxy PROPERTIES LABELS "integration;slow" TIMEOUT 900)
+add_test(NAME own_tools COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/own_tools.py ${CMAKE_BINARY_DIR})
+set_tests_properties(own_tools PROPERTIES LABELS integration TIMEOUT 900)

@@ -173,7 +173,7 @@ def mirror_and_transaction(s, _):
         source.open_transaction("first", "held")  # creates the coordinators
         Producer(types.SimpleNamespace(cluster=source), "open").send("held", 0, '{"id":0}')
         source.write("held", [{"value": '{"id":1}'}])
-        source.run("consume held --field id=1", says="hide up to 2 records")
+        source.run("consume held --field id=1 --count 1", status=1, says="hide up to 2 records")
         found, steps = source.search("held", field="id=1", uncommitted="true")
         same("uncommitted", (len(found), steps[-1]["warnings"]), (1, []))
         with source.open("topics/held/records?field=id=1") as answer:

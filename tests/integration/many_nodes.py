@@ -79,7 +79,7 @@ def restore_into_three_nodes(env, url):
         cairn("restore", "finish")
         wait_coordinators(cairn, 16, 3)
         for group in GROUPS:
-            unread = cairn("consume", "orders", "--group", group, "--format", "%k\\n").split()
+            unread = cairn("consume", "orders", "--group", group, "--move-offsets", "--format", "%k\\n").split()
             check(unread == ["unread"], f"{group} continues with {unread}")
 
 

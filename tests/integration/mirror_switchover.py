@@ -64,7 +64,9 @@ def is_paused(side):
 def active_group(side):
     """The group "late" has offsets of a mirrored topic. It may still join, for a topic that is not mirrored."""
     side.until("produce local", stdin="x\n")
-    with side.start("consume local --group late --from earliest --follow", stdout=subprocess.PIPE) as consumer:
+    with side.start(
+        "consume local --group late --move-offsets --from earliest --follow", stdout=subprocess.PIPE
+    ) as consumer:
         try:
             consumer.stdout.readline()
             yield

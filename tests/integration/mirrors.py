@@ -192,7 +192,9 @@ def promote(source, target):
         json.loads(watch.communicate(timeout=LIMIT_S)[0].splitlines()[-1])["state"],
         "promoted",
     )
-    same("what the group reads", target.run("consume --topic orders --group billing"), "after the pause\n")
+    same(
+        "what the group reads", target.run("consume --topic orders --group billing --move-offsets"), "after the pause\n"
+    )
     source.run("topic create orders.late")
     target.run("mirror update old --rate 20MB")  # after a promotion, only a change makes the mirror list topics
     target.until("mirror promote old", "orders.late: not copied")

@@ -241,7 +241,8 @@ def events_share_the_partition_of_their_timers(cairn):
     produce(cairn, "e", [timer(i, "0s") for i in range(8)])
     await_status(cairn, "e", delivered=8)
     same((places("e.due"), places("once")), ((32, by_crc32), (8, by_crc32)))
-    same(places("no-target"), places("m"))
+    same(places("no-target"), (24, by_crc32))
+    check(places("m")[1] != by_crc32, "a topic without the config uses crc32")
 
 
 def cancellation_in_a_full_topic(cairn):

@@ -6,13 +6,17 @@
 #include "client/cli/cli.h"
 #include "client/cli/cluster/own_rights.h"
 #include "client/cli/commands/commands.h"
+#include "client/cli/groups/own_group.h"
 #include "client/cli/output/output.h"
 #include "client/cli/records/coded.h"
+#include "client/cli/records/hidden_records.h"
 #include "client/cli/records/record_out.h"
 #include "client/cli/records/record_print.h"
+#include "client/cli/records/record_read.h"
 #include "client/cli/records/search.h"
 #include "client/cli/records/topic_choice.h"
 #include "client/cli/schedules/key_forms.h"
+#include "proto/base/units.h"
 #include "proto/schema/schema_id.h"
 
 #define FOLLOW_POLL_MS 200
@@ -20,6 +24,8 @@
 #define READ_WAIT_MS "50"        /* and how long a node waits for new records before it answers */
 #define STOP_GRACE_MS 500        /* after a signal */
 #define GROUP_STOP_GRACE_MS 3000 /* the same with --group: time to commit and to leave */
+#define COMMIT_INTERVAL_MS 5000
+#define COMMIT_WAIT_MS 3000
 #define SCHEMA_HINT "Some keys or values seem to have a schema id. To show them as JSON, add --schema.\n"
 
 /* In source.end. */
@@ -31,6 +37,8 @@ struct consume_args {
     const char *include;
     const char *from;
     const char *group;
+    bool peek;
+    bool move_offsets;
     struct arg_list partitions;
     bool follow;
     uint64_t count;
@@ -58,6 +66,10 @@ static const struct arg consume_table[] = {
      "more to read)"},
     {"group", 'g', ARG_TEXT, offsetof(struct consume_args, group), "NAME",
      "read as a member of this consumer group: begin at its committed offsets, and commit"},
+    {"peek", 0, ARG_FLAG, offsetof(struct consume_args, peek), NULL,
+     "with --group: begin at its offsets, but neither join it nor commit"},
+    {"move-offsets", 0, ARG_FLAG, offsetof(struct consume_args, move_offsets), NULL,
+     "with --group: commit although another program uses the group, and will skip these records", ARG_DANGEROUS},
     {"count", 'n', ARG_U64, offsetof(struct consume_args, count), "N", "stop after N records"},
     {"key", 0, ARG_LIST, offsetof(struct consume_args, search.keys), "KEY",
      "only records with this key; if repeated, with one of them"},
@@ -110,6 +122,10 @@ struct consume {
     const char *topic;        /* of the records that are being printed */
     uint32_t partition_count; /* of all topics */
     struct cairn_topic_partition *assigned; /* by the group; room for all */
+    struct cairn_group_offsets *peeked;     /* with --peek: where to begin */
+    uint64_t commit_interval_ns;            /* 0: it does not commit */
+    uint64_t commit_ns;                     /* when the next commit is due */
+    char hidden[CAIRN_ERROR_TEXT_SIZE];     /* a partition whose last records an open transaction hides; "": none */
     struct source *sources;                 /* by topic, then by partition; NULL with a group */
     uint64_t quiet_end_ns; /* if no record comes until then, stop, or name the partitions that do not answer */
     uint32_t reads;        /* partitions that are read without a group */
@@ -178,6 +194,18 @@ static int partitions_check(const struct consume *c, const struct command *comma
     return EXIT_OK;
 }
 
+static int64_t first_offset(const struct consume *c, const struct source *s, int64_t from)
+{
+    for (size_t i = 0; c->peeked != NULL && i < c->peeked->count; i++) {
+        const struct cairn_topic_partition *committed = &c->peeked->partitions[i];
+
+        if (committed->partition == s->partition && strcmp(committed->topic, s->topic) == 0) {
+            return committed->offset;
+        }
+    }
+    return from;
+}
+
 static int consume_assign(struct consume *c, int64_t from)
 {
     struct source *s = c->sources = calloc((size_t)c->partition_count + 1, sizeof *c->sources);
@@ -185,12 +213,13 @@ static int consume_assign(struct consume *c, int64_t from)
     for (size_t t = 0; s != NULL && t < c->topics.count; t++) {
         for (uint32_t i = 0; i < c->topics.partition_counts[t]; i++, s++) {
             *s = (struct source){c->topics.names[t], (int32_t)i, END_NOT_READ};
-            if (!partition_wanted(c->args, i) || (from == CAIRN_OFFSET_LATEST && !c->args->follow)) {
+            int64_t offset = first_offset(c, s, from);
+            if (!partition_wanted(c->args, i) || (offset == CAIRN_OFFSET_LATEST && !c->args->follow)) {
                 continue;
             }
             s->end = END_UNKNOWN;
             c->reads++;
-            if (cairn_consumer_assign(c->consumer, s->topic, s->partition, from, &c->error) != 0) {
+            if (cairn_consumer_assign(c->consumer, s->topic, s->partition, offset, &c->error) != 0) {
                 return cli_fail(&c->error);
             }
         }
@@ -338,7 +367,7 @@ static bool records_print(struct consume *c, struct cairn_records *records)
         coded_report(c->coded, false);
     }
     if (ok && (c->args->follow || c->args->group != NULL)) {
-        ok = record_out_flush(&c->out); /* these records must be written before the next poll commits them */
+        ok = record_out_flush(&c->out); /* these records must be written before the next commit */
     }
     /* the group continues with the first record that was not written */
     if (!ok && c->args->group != NULL && c->out.count > 0) {
@@ -435,19 +464,22 @@ static int all_behind_end(const struct consume *c)
     return EXIT_FAILED;
 }
 
+/* A group would commit past the batch, and never see it again. */
+static bool skips_damage(const struct consume_args *a)
+{
+    const char *policy = cli_option_given(&a->options, "on_damaged");
+
+    return policy != NULL ? strcmp(policy, "skip") == 0 : a->group == NULL;
+}
+
 /* Reports a batch that cannot be read, after which the consumer continues. False: it does not continue, or @rv is
  * another error. */
 static bool damage_tell(struct consume *c, int rv)
 {
     bool damaged = rv == CAIRN_ERR_CORRUPT || rv == CAIRN_ERR_MALFORMED || rv == CAIRN_ERR_UNSUPPORTED_CODEC;
 
-    if (!damaged || strcmp(c->damage, c->error.text) == 0) {
+    if (!damaged || !skips_damage(c->args) || strcmp(c->damage, c->error.text) == 0) {
         return false;
-    }
-    for (size_t i = 0; i < c->args->options.count; i++) {
-        if (strcmp(c->args->options.items[i], "on_damaged=retry") == 0) {
-            return false;
-        }
     }
     memcpy(c->damage, c->error.text, sizeof c->damage);
     (void)cli_fail(&c->error);
@@ -467,6 +499,39 @@ static void on_event(void *arg, const struct cairn_event *event)
     }
 }
 
+/* The command commits by itself, because a record in a pipe may never be read. */
+static void commit_when_due(struct consume *c)
+{
+    if (c->commit_interval_ns == 0 || clock_ns() < c->commit_ns) {
+        return;
+    }
+    if (record_out_was_taken(&c->out)) {
+        (void)cairn_consumer_commit_async(c->consumer, NULL, 0, NULL, NULL, NULL);
+    }
+    c->commit_ns = clock_ns() + c->commit_interval_ns;
+}
+
+/* Before the partitions go to another member. */
+static void commit_last(struct consume *c)
+{
+    struct cairn_error error;
+
+    if (!record_out_was_taken(&c->out)) {
+        cli_warn_on_stderr("the reader of the output has left, so the group will get the records since its last commit "
+                           "again. To take a number of records, use --count");
+    } else if (cairn_consumer_commit(c->consumer, NULL, 0, COMMIT_WAIT_MS, &error) != 0) {
+        cli_warn_on_stderr(error.text);
+    }
+}
+
+static void on_rebalance(void *arg, struct cairn_consumer *consumer, enum cairn_rebalance what,
+                         const struct cairn_topic_partition *partitions, size_t count)
+{
+    if (what == CAIRN_REBALANCE_REVOKED) {
+        commit_last(arg);
+    }
+}
+
 static int consume_loop(struct consume *c)
 {
     uint32_t poll_ms = c->args->follow ? FOLLOW_POLL_MS : READ_POLL_MS;
@@ -475,6 +540,8 @@ static int consume_loop(struct consume *c)
     c->quiet_end_ns = c->cli->deadline_ns;
     while (c->records < c->args->count && !cli_interrupted(c->cli) && !output_reader_left() && !c->missing) {
         struct cairn_records *records;
+
+        commit_when_due(c);
         bool done = consume_done(c);
         int rv = cairn_consumer_poll(c->consumer, done ? 0 : poll_ms, &records, &c->error);
 
@@ -537,6 +604,35 @@ static void tell_stop(void *arg)
     stop_number((uint64_t)out->last_offset);
 }
 
+static int group_prepare(struct consume *c, struct cairn_options *options)
+{
+    const char *commits = cli_option_given(&c->args->options, "auto_commit");
+    const char *interval = cli_option_given(&c->args->options, "auto_commit_interval_ms");
+    char plain[UNITS_NUMBER_SIZE];
+    bool is_own;
+
+    if (commits != NULL && strcmp(commits, "true") != 0) {
+        return EXIT_OK;
+    }
+    if (own_group_claim(c->cli, c->args->group, &is_own, &c->error) != 0) {
+        return cli_fail(&c->error);
+    }
+    if (!is_own && !c->args->move_offsets) {
+        fprintf(stderr,
+                "cairn: another program uses group \"%s\", and would skip the records that this command prints. To only "
+                "look at them, add --peek. To take them from it, add --move-offsets\n",
+                escaped(c->args->group));
+        return EXIT_FAILED;
+    }
+    if (interval != NULL && units_setting("auto_commit_interval_ms", interval, plain)) {
+        interval = plain;
+    }
+    c->commit_interval_ns = (interval != NULL ? strtoull(interval, NULL, 10) : COMMIT_INTERVAL_MS) * 1000000;
+    c->commit_ns = clock_ns() + c->commit_interval_ns;
+    (void)cairn_options_set(options, "auto_commit", "false");
+    return EXIT_OK;
+}
+
 /* Assigns the partitions with their first offsets, or joins the group. */
 static int consume_begin(struct consume *c, const struct command *command, int64_t from)
 {
@@ -546,7 +642,7 @@ static int consume_begin(struct consume *c, const struct command *command, int64
     if (!c->args->follow) {
         (void)cairn_options_set(options, "fetch_max_wait_ms", READ_WAIT_MS);
     }
-    (void)cairn_options_set(options, "on_damaged", "skip");
+    (void)cairn_options_set(options, "on_damaged", skips_damage(c->args) ? "skip" : "retry");
     if (c->args->uncommitted) {
         (void)cairn_options_set(options, "isolation", "uncommitted");
     }
@@ -557,6 +653,7 @@ static int consume_begin(struct consume *c, const struct command *command, int64
         (void)cairn_options_set(options, "from_offset", from == CAIRN_OFFSET_LATEST ? "latest" : "earliest");
         c->assigned = calloc((size_t)c->partition_count + 1, sizeof *c->assigned);
         rv = c->assigned == NULL ? EXIT_FAILED : rv;
+        rv = rv == EXIT_OK ? group_prepare(c, options) : rv;
     }
     if (rv == EXIT_OK && cairn_consumer_open(c->cli->client, options, &c->consumer, &c->error) != 0) {
         rv = cli_fail(&c->error);
@@ -567,6 +664,9 @@ static int consume_begin(struct consume *c, const struct command *command, int64
     }
     if (rv == EXIT_OK) {
         (void)cairn_client_on_event(c->cli->client, on_event, c);
+    }
+    if (rv == EXIT_OK && c->commit_interval_ns > 0) {
+        cairn_consumer_on_rebalance(c->consumer, on_rebalance, c);
     }
     if (rv == EXIT_OK && cairn_consumer_subscribe(c->consumer, (const char *const *)c->topics.names, c->topics.count, &c->error) != 0) {
         rv = cli_fail(&c->error);
@@ -628,7 +728,7 @@ static int consume_search(struct consume *c, int64_t from)
     const struct consume_args *a = c->args;
     int rv = read_keys(c);
 
-    if (a->group != NULL) {
+    if (a->group != NULL || a->peek) {
         return cli_usage(c->cli->command,
                          "a search cannot be used with --group: the group would skip the other records");
     }
@@ -659,6 +759,72 @@ static void record_missing_rights(struct cli *cli, const struct consume_args *a)
     }
 }
 
+/* Whether the output stands for all committed records up to the topics' present end. */
+static bool reads_to_end(const struct consume_args *a, int64_t from)
+{
+    const char *isolation = cli_option_given(&a->options, "isolation");
+
+    if (a->uncommitted || (isolation != NULL && strcmp(isolation, "uncommitted") == 0)) {
+        return false;
+    }
+    return !a->follow && a->group == NULL && from != CAIRN_OFFSET_LATEST && a->search.until == NULL &&
+           a->search.before == NULL;
+}
+
+/* With --count it does not wait, because the records before the transaction may be enough. */
+static int await_hidden_records(struct consume *c)
+{
+    uint64_t deadline_ns = c->args->count == UINT64_MAX ? clock_ns() + c->cli->timeout_ms * 1000000ull : 0;
+
+    for (size_t t = 0; t < c->topics.count && c->hidden[0] == '\0'; t++) {
+        struct cairn_topic_info **topic = &c->topics.descriptions[t];
+
+        if (*topic == NULL &&
+            cairn_admin_describe_topic(c->cli->client, c->topics.names[t], c->cli->timeout_ms, topic, &c->error) != 0) {
+            return cli_fail(&c->error);
+        }
+        for (uint32_t i = 0; i < (*topic)->partition_count && c->hidden[0] == '\0'; i++) {
+            if (partition_wanted(c->args, i) && hidden_records_remain(c->cli, *topic, i, deadline_ns)) {
+                snprintf(c->hidden, sizeof c->hidden, "%.200s partition %u", (*topic)->name, i);
+            }
+        }
+    }
+    c->cli->deadline_ns = clock_ns() + c->cli->timeout_ms * 1000000ull;
+    return EXIT_OK;
+}
+
+static int consume_topics(struct consume *c, const struct command *command, int64_t from)
+{
+    int rv = reads_to_end(c->args, from) ? await_hidden_records(c) : EXIT_OK;
+
+    if (rv == EXIT_OK && search_wanted(&c->args->search)) {
+        rv = consume_search(c, from);
+    } else if (rv == EXIT_OK) {
+        rv = consume_begin(c, command, from);
+        rv = rv == EXIT_OK ? consume_loop(c) : rv;
+    }
+    if (rv == EXIT_OK && c->hidden[0] != '\0' && c->records < c->args->count && !output_reader_left()) {
+        (void)record_out_flush(&c->out);
+        fprintf(stderr,
+                "cairn: the output is not complete: an open transaction hides later records in %s. Try again when it "
+                "has ended (see cairn txn list), wait longer with --timeout, or add --uncommitted\n",
+                c->hidden);
+        return EXIT_FAILED;
+    }
+    return rv;
+}
+
+/* A shell gives a pipeline the exit status of its last command, so that one must learn that records are missing. */
+static void end_output(struct consume *c, int rv)
+{
+    bool was_stopped = cli_interrupted(c->cli) && !c->args->follow;
+
+    (void)record_out_flush(&c->out);
+    if (c->cli->json && !c->terminal && (was_stopped || (rv != EXIT_OK && rv != EXIT_USAGE))) {
+        puts(RECORDS_INCOMPLETE_LINE);
+    }
+}
+
 static int run_consume(struct cli *cli, const struct command *command, int argc, char **argv)
 {
     struct consume_args a = {.count = UINT64_MAX};
@@ -678,6 +844,9 @@ static int run_consume(struct cli *cli, const struct command *command, int argc,
     if (a.topics.count == 0 && a.include == NULL) {
         return cli_usage(command, "--topic is missing: which topic?");
     }
+    if ((a.peek || a.move_offsets) && (a.group == NULL || a.peek == a.move_offsets)) {
+        return cli_usage(command, "give either --peek or --move-offsets, together with --group");
+    }
     if (a.format != NULL && record_format_unknown(a.format) != '\0') {
         return cli_usage(command, "--format: %%%c is not a placeholder (%%%% is a percent sign)",
                          record_format_unknown(a.format));
@@ -692,9 +861,13 @@ static int run_consume(struct cli *cli, const struct command *command, int argc,
     a.schema |= a.raw_avro || a.avro_bytes != NULL;
     c.key_format = key_format_named(a.key.format);
     rv = parse_from(&a, command, &from);
+    const char *peeked_group = a.group;
+    if (a.peek) {
+        a.group = NULL; /* it reads like a consumer without a group */
+    }
     rv = rv == EXIT_OK ? key_args_check(command, &a.key, NULL, 0) : rv;
     rv = rv == EXIT_OK ? coded_parse_avro_bytes(command, a.avro_bytes, &avro_bytes) : rv;
-    rv = rv == EXIT_OK ? cli_open_in_rack(cli, &a.options) : rv;
+    rv = rv == EXIT_OK ? cli_open_as(cli, a.group != NULL ? OWN_GROUP_MARK : "", &a.options) : rv;
     if (rv != EXIT_OK) {
         return rv;
     }
@@ -708,13 +881,14 @@ static int run_consume(struct cli *cli, const struct command *command, int argc,
         c.partition_count += c.topics.partition_counts[i];
     }
     rv = rv == EXIT_OK ? partitions_check(&c, command) : rv;
-    if (rv == EXIT_OK && search_wanted(&a.search)) {
-        rv = consume_search(&c, from);
-    } else if (rv == EXIT_OK) {
-        rv = consume_begin(&c, command, from);
-        rv = rv == EXIT_OK ? consume_loop(&c) : rv;
+    if (rv == EXIT_OK && a.peek) {
+        int code = cairn_admin_group_offsets(cli->client, peeked_group, cli_left_ms(cli), &c.peeked, &c.error);
+        rv = code != 0 ? cli_fail(&c.error) : EXIT_OK;
     }
-    (void)record_out_flush(&c.out);
+    if (rv == EXIT_OK) {
+        rv = consume_topics(&c, command, from);
+        end_output(&c, rv);
+    }
     if (rv == EXIT_FAILED && errors_show_denial()) {
         record_missing_rights(cli, &a);
     }
@@ -730,12 +904,14 @@ static int run_consume(struct cli *cli, const struct command *command, int argc,
     }
     key_forms_close(&c.keys);
     (void)cairn_client_on_event(cli->client, NULL, NULL);
-    if (a.group != NULL) { /* one more poll confirms the records that were written, so closing commits them */
-        (void)cairn_consumer_poll(c.consumer, 0, &(struct cairn_records *){NULL}, NULL);
+    if (c.consumer != NULL && c.commit_interval_ns > 0) {
+        cairn_consumer_on_rebalance(c.consumer, NULL, NULL);
+        commit_last(&c);
     }
     cairn_consumer_close(c.consumer);
     record_out_close(&c.out);
     coded_free(c.coded);
+    cairn_group_offsets_free(c.peeked);
     free(c.assigned);
     free(c.sources);
     topic_choice_close(&c.topics);
@@ -750,14 +926,17 @@ const struct command command_consume = {
                 "  cairn consume --topic orders --follow --format '%p/%o %k=%v\\n'\n"
                 "  cairn consume --topic orders --group billing --follow\n"
                 "  cairn consume --topic orders --group billing --option group_protocol=consumer\n"
+                "  cairn consume --topic orders --group billing --peek --count 3\n"
                 "  cairn consume orders 'payments-*' --format '%T %v\\n'\n"
                 "  cairn consume --topic orders --schema\n"
                 "  cairn consume --topic orders --key cus_8 --field 'amount>100' --time -2h --newest-first\n"
                 "  cairn consume --topic orders --partition 2 --from 1000 --count 10 --json\n",
-    .notes = "A batch of records that is damaged is skipped: an error names it, and the command exits with 1. With -X "
-             "on_damaged=retry, the command stops at this batch. Filters run on the nodes, which send only the records "
+    .notes = "A batch of records that is damaged is skipped: an error names it, and the command exits with 1. With "
+             "--group, the command stops at this batch, unless you add -X on_damaged=skip. Filters run on the nodes, which send only the records "
              "that match all of them. Patterns are matched once, when the command starts. On a terminal, control "
-             "characters other than newlines and tabs are shown as escapes; a pipe or a file gets the exact bytes.",
+             "characters other than newlines and tabs are shown as escapes; a pipe or a file gets the exact bytes. "
+             "If an open transaction hides the records of other producers for longer than --timeout, the command "
+             "exits with 1. JSON output that is cut short ends with a line that has \"error\".",
     .args = consume_table,
     .run = run_consume,
 };

@@ -16,6 +16,7 @@
 #include "client/cli/parser/times.h"
 #include "client/cli/records/coded.h"
 #include "client/cli/records/lines.h"
+#include "client/cli/records/partition_choice.h"
 #include "client/cli/records/record_print.h"
 #include "client/cli/records/record_read.h"
 #include "client/src/producer_replay.h"
@@ -24,6 +25,8 @@
 #define LOOK_EVERY 1024    /* how many records are sent before signals and progress are checked */
 #define STOP_FLUSH_MS 1000 /* after a signal: time for the answers that are under way */
 #define STOP_GRACE_MS 1500 /* after a signal: then the process ends, whatever it does */
+#define LOOK_AHEAD_BYTES (1u << 20)
+#define LOOK_AHEAD_MS 200
 #define DELIMITER_MAX 64
 #define DELIVERY_TIMEOUT_MIN_MS 100
 #define DELAY_MAX_MS (36600 * INT64_C(86400000)) /* the highest schedule.max.delay.ms */
@@ -37,6 +40,7 @@ struct produce_args {
     struct arg_list included_erased;
     const char *input;
     const char *partition;
+    bool keep_partitions;
     const char *compression;
     const char *ack_log;
     uint32_t delivery_timeout_ms;
@@ -69,6 +73,8 @@ static const struct arg produce_table[] = {
      "add this header to each record; may be repeated"},
     {"partition", 'p', ARG_TEXT, offsetof(struct produce_args, partition), "N",
      "write all records to this partition (the key decides; without keys, it changes after each batch)"},
+    {"keep-partitions", 0, ARG_FLAG, offsetof(struct produce_args, keep_partitions), NULL,
+     "write each JSON record to the partition that it names (only if the topics have the same number)"},
     {"compression", 'z', ARG_TEXT, offsetof(struct produce_args, compression), "none|gzip|snappy|lz4|zstd",
      "how batches are compressed (none)"},
     {"delivery-timeout", 0, ARG_DURATION_MS, offsetof(struct produce_args, delivery_timeout_ms), "TIME",
@@ -118,6 +124,7 @@ struct produce {
     struct coded *coded; /* NULL: values are written as they are */
     struct progress progress;
     struct record_origins origins;
+    struct partition_choice choice; /* zeroed if the options decide */
     struct replay *replay;
     int compare_status; /* the exit code of the last call of @replay */
     bool compared;      /* the lines come from @replay */
@@ -201,7 +208,7 @@ static struct tag *tag_new(const struct cairn_message *m)
 static bool line_refuse(struct produce *p, const char *why)
 {
     p->error.code = CAIRN_ERR_INVALID_RECORD;
-    snprintf(p->refusal, sizeof p->refusal, "%.150s, line %llu: %.300s", p->name, (unsigned long long)p->line, why);
+    snprintf(p->refusal, sizeof p->refusal, "%.150s, line %llu: %.330s", p->name, (unsigned long long)p->line, why);
     return false;
 }
 
@@ -234,8 +241,8 @@ static int producer_send(struct produce *p, const struct cairn_message *m)
     return cairn_producer_send(p->producer, m, &p->error);
 }
 
-/* Returns false if the producer does not accept the record. */
-static bool message_send(struct produce *p, struct cairn_message *m)
+/* Returns false if the producer does not accept the record. @origin: see partition_choice_apply(). */
+static bool message_send(struct produce *p, const struct record_read *origin, struct cairn_message *m)
 {
     char why[CODED_WHY_SIZE];
 
@@ -245,6 +252,7 @@ static bool message_send(struct produce *p, struct cairn_message *m)
     if (m->key == NULL && p->args->fixed_key != NULL) {
         m->key = p->args->fixed_key;
         m->key_size = strlen(p->args->fixed_key);
+        origin = NULL;
     }
     if (p->coded != NULL && ((m->key != NULL && !coded_allows(p->coded, CODED_KEY, m->topic)) ||
                              (m->value != NULL && !coded_allows(p->coded, CODED_VALUE, m->topic)))) {
@@ -253,6 +261,11 @@ static bool message_send(struct produce *p, struct cairn_message *m)
     if (p->coded != NULL && (!coded_write(p->coded, CODED_KEY, &m->key, &m->key_size, why) ||
                              !coded_write(p->coded, CODED_VALUE, &m->value, &m->value_size, why))) {
         return line_refuse(p, why);
+    }
+    /* A key that was encoded anew may have other bytes than in the source. */
+    const char *obstacle = partition_choice_apply(&p->choice, p->args->key_schema == NULL ? origin : NULL, m);
+    if (obstacle != NULL) {
+        return line_refuse(p, obstacle);
     }
     if (p->args->headers.count > 0) {
         for (size_t i = 0; i < m->header_count; i++) {
@@ -293,6 +306,12 @@ static bool line_is_filler(const struct produce *p, const char *line, size_t siz
 static bool json_send(struct produce *p, const char *line, size_t size, const struct record_read *record,
                       struct cairn_message *m)
 {
+    if (p->args->keep_partitions && record->partition < 0) {
+        return line_refuse(p, "--keep-partitions needs a \"partition\" in each record");
+    }
+    if (p->args->keep_partitions) {
+        m->partition = record->partition;
+    }
     if (!p->args->replay) {
         record_origins_warn(&p->origins, record, m);
     } else if (record->topic == NULL || record->partition < 0) {
@@ -303,9 +322,13 @@ static bool json_send(struct produce *p, const char *line, size_t size, const st
     } else {
         m->topic = record->topic;
         m->partition = record->partition;
-        m->timestamp_ms = json_object_get(record->object, "timestamp_ms") != NULL ? m->timestamp_ms : wall_clock_ms();
     }
-    return message_send(p, m);
+    /* 0 means now, except in a record that was read from a topic. */
+    bool was_stored = p->args->replay || json_object_get(record->object, "offset") != NULL;
+    if (m->timestamp_ms == 0 && (!was_stored || json_object_get(record->object, "timestamp_ms") == NULL)) {
+        m->timestamp_ms = wall_clock_ms();
+    }
+    return message_send(p, record, m);
 }
 
 static bool record_send(struct produce *p, const char *line, size_t size)
@@ -315,10 +338,17 @@ static bool record_send(struct produce *p, const char *line, size_t size)
     bool ok;
 
     if (!p->json) {
-        return line_split(p, line, size, &m) && message_send(p, &m);
+        m.timestamp_ms = wall_clock_ms();
+        return line_split(p, line, size, &m) && message_send(p, NULL, &m);
     }
-    ok = record_read_json(&record, line, size, &m) ? json_send(p, line, size, &record, &m)
-                                                  : line_refuse(p, record.error);
+    if (record_read_json(&record, line, size, &m)) {
+        ok = json_send(p, line, size, &record, &m);
+    } else {
+        char why[sizeof record.error + 64];
+        snprintf(why, sizeof why, "%s%s", record.error,
+                 p->args->input == NULL ? " (to write each line as a value, add --input text)" : "");
+        ok = line_refuse(p, why);
+    }
     record_read_close(&record);
     return ok;
 }
@@ -407,6 +437,9 @@ static bool line_send(struct produce *p, const char *line, size_t size)
     if (line_is_filler(p, line, size)) {
         return true;
     }
+    if (p->json && record_is_incomplete_line(line, size)) {
+        return line_refuse(p, "the input ends early, because cairn consume has failed");
+    }
     if (p->json_assumed && text_is_blank_or_comment(line, size) && p->held_bytes < LINE_MAX_BYTES) {
         return line_hold(p, line, size);
     }
@@ -427,6 +460,28 @@ static bool wait_readable(struct produce *p, int fd)
     return !cli_interrupted(p->cli);
 }
 
+/* Shows p->choice the first line of a JSON input, and those that follow it within a moment. */
+static enum lines_result look_ahead(struct produce *p, struct lines *lines)
+{
+    struct pollfd readable = {.fd = lines->fd, .events = POLLIN};
+    enum lines_result result = LINES_OK;
+    bool has_line = false;
+
+    while (result == LINES_OK && !has_line && wait_readable(p, lines->fd)) {
+        result = lines_read(lines);
+        has_line = result == LINES_OK && (lines->eof || memchr(lines->buffer, '\n', lines->end) != NULL);
+    }
+    uint64_t deadline_ns = clock_ns() + LOOK_AHEAD_MS * 1000000ull;
+    while (has_line && result == LINES_OK && !lines->eof && lines->end < LOOK_AHEAD_BYTES && clock_ns() < deadline_ns &&
+           poll(&readable, 1, LOOK_AHEAD_MS) > 0) {
+        result = lines_read(lines);
+    }
+    if (result == LINES_OK) {
+        partition_choice_look_ahead(&p->choice, *lines);
+    }
+    return result;
+}
+
 /* Returns false if not all records were sent; p->error says why. A signal is not an error here. */
 static bool fd_send(struct produce *p, int fd, const char *name)
 {
@@ -445,6 +500,9 @@ static bool fd_send(struct produce *p, int fd, const char *name)
     }
     lines_init(&lines, fd, p->exact);
     lines.whole = p->whole;
+    if (p->json && p->choice.partitions > 1) {
+        result = look_ahead(p, &lines);
+    }
     while (ok && result != LINES_END && result != LINES_ERROR && !cli_interrupted(p->cli)) {
         result = lines_next(&lines, &line, &size);
         if (result == LINES_OK) {
@@ -558,6 +616,25 @@ static void tell_stop(void *arg)
     stop_text(" records acknowledged");
 }
 
+static bool has_keys(const struct produce *p)
+{
+    return p->args->delimiter != NULL || p->args->fixed_key != NULL || p->json;
+}
+
+static void choose_partitioner(struct produce *p, struct cairn_options *options)
+{
+    const struct produce_args *a = p->args;
+
+    if (!has_keys(p) || a->replay || a->partition != NULL || a->keep_partitions ||
+        cli_option_given(&a->options, "partitioner") != NULL) {
+        return;
+    }
+    partition_choice_open(&p->choice, p->cli, a->topic);
+    if (p->choice.hash != NULL) {
+        (void)cairn_options_set(options, "partitioner", p->choice.hash);
+    }
+}
+
 static int produce_open(struct produce *p, const struct command *command)
 {
     struct cairn_options *options = cairn_options_new();
@@ -578,13 +655,14 @@ static int produce_open(struct produce *p, const struct command *command)
         }
     }
     rv = rv == EXIT_OK ? cli_open_in_rack(p->cli, &p->args->options) : rv;
+    if (rv == EXIT_OK) {
+        choose_partitioner(p, options);
+    }
     if (rv == EXIT_OK && cairn_producer_open(p->cli->client, options, &p->producer, &p->error) != 0) {
         rv = cli_fail(&p->error);
     }
-    if (rv == EXIT_OK && p->args->replay) {
-        producer_keep_zero_timestamps(p->producer);
-    }
     if (rv == EXIT_OK) {
+        producer_keep_zero_timestamps(p->producer);
         cairn_producer_on_delivery(p->producer, on_delivery, p);
         cli_on_stop(STOP_GRACE_MS, tell_stop, p);
     }
@@ -618,11 +696,6 @@ static int produce_end(struct produce *p, bool ok)
         rv = EXIT_FAILED;
     }
     return p->acknowledged == p->records ? rv : EXIT_FAILED;
-}
-
-static bool has_keys(const struct produce *p)
-{
-    return p->args->delimiter != NULL || p->args->fixed_key != NULL || p->json;
 }
 
 /* Finds out whether the lines are text or JSON, and how a key ends. Returns EXIT_OK, or EXIT_USAGE after it has printed
@@ -732,7 +805,7 @@ static int produce_inputs(struct produce *p, int count, char **names)
 
 int produce_replay(const struct command *command, struct replay *r, int count, char **names)
 {
-    static const struct produce_args args = {.replay = true};
+    static const struct produce_args args = {.replay = true, .input = "json"};
     static struct produce p; /* as in run_produce() */
 
     p = (struct produce){.cli = r->cli, .args = &args, .json = true, .replay = r};
@@ -771,7 +844,10 @@ static int run_produce(struct cli *cli, const struct command *command, int argc,
         return cli_usage(command, "--include-erased needs --replay");
     }
     replay.included_erased = a.included_erased;
-    a.input = a.replay ? "json" : a.input;
+    if (a.keep_partitions && (a.partition != NULL || (a.input != NULL && strcmp(a.input, "json") != 0))) {
+        return cli_usage(command, "--keep-partitions reads JSON records, so it allows no --partition or other --input");
+    }
+    a.input = a.replay || a.keep_partitions ? "json" : a.input;
     if (a.topic == NULL && !a.replay) {
         return cli_usage(command, "--topic is missing: which topic?");
     }
@@ -816,8 +892,9 @@ const struct command command_produce = {
                 "  cairn produce --replay not-copied.jsonl\n",
     .notes =
         "Exits with 1 if a record was not acknowledged. A record with an unknown outcome may be in the topic or not. "
-        "Of a JSON record, the offset is ignored, and without --replay also topic and partition; a timestamp_ms that "
-        "is missing or 0 means now. --replay keeps a timestamp of 0, and skips the same records as \"cairn mirror "
+        "Keys get their partitions by the topic's once.partitioner if that is set, or else by the hash that fits its "
+        "newest keys; -X partitioner=HASH overrides both. A JSON record gets a new offset. Its timestamp_ms means now "
+        "if it is missing, or 0 in a line without an offset. --replay keeps a timestamp of 0, and skips the same records as \"cairn mirror "
         "replay\". It holds back only those that are too large or whose key was erased, and warns of other doubtful "
         "ones. Text must be UTF-8, and may have a byte order mark and CRLF line endings. Binary values need --input "
         "raw. Blank lines and comments (# or //) are skipped where they cannot be records: in JSON, or without the key "

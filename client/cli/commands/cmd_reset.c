@@ -6,6 +6,7 @@
 #include "client/cli/cli.h"
 #include "client/cli/cluster/own_rights.h"
 #include "client/cli/commands/commands.h"
+#include "client/cli/groups/own_group.h"
 #include "client/cli/groups/partition_map.h"
 #include "client/cli/groups/reset_preview.h"
 #include "client/cli/output/json.h"
@@ -524,6 +525,9 @@ static int plan_execute(struct reset *r, const struct cairn_topic_partition *off
 
     for (size_t i = 0; codes != NULL && i < r->count; i++) {
         codes[i] = NO_RESULT;
+    }
+    if (!r->share) { /* a group of "cairn consume" stays one */
+        (void)own_group_claim(r->cli, r->group, &(bool){false}, NULL);
     }
     if (codes != NULL) {
         rv = admin_reset_partitions(r->cli->client, r->group, r->share, offsets, r->count, codes, cli_left_ms(r->cli),

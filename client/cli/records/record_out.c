@@ -1,12 +1,18 @@
 #include "client/cli/records/record_out.h"
 
+#include <poll.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/ioctl.h>
+#include <sys/stat.h>
+#include <unistd.h>
 
 #include "client/cli/cli.h"
 #include "client/cli/output/output.h"
 
 #define FLUSH_BYTES (256u << 10)
+#define DRAIN_POLL_MS 10
+#define READER_STAYS_MS 200
 
 bool record_out_init(struct record_out *out, struct cli *cli)
 {
@@ -73,4 +79,46 @@ bool record_out_flush(struct record_out *out)
         return false;
     }
     return fseeko(out->stream, 0, SEEK_SET) == 0;
+}
+
+/* Returns early if the reader leaves. */
+static void watch_reader(int timeout_ms)
+{
+    (void)poll(&(struct pollfd){.fd = STDOUT_FILENO}, 1, timeout_ms);
+}
+
+/* It gives up on a reader that takes nothing for --timeout, which may be waiting for this process to end. */
+static void await_empty_pipe(struct cli *cli)
+{
+    uint64_t deadline_ns = 0;
+    int before = -1;
+    int unread = 0;
+
+    while (ioctl(STDOUT_FILENO, FIONREAD, &unread) == 0 && unread > 0 && !output_reader_left()) {
+        if (unread != before) {
+            deadline_ns = clock_ns() + (cli->timeout_ms * 1000000ULL);
+            before = unread;
+        }
+        if (clock_ns() > deadline_ns || cli_interrupted(cli)) {
+            return;
+        }
+        watch_reader(DRAIN_POLL_MS);
+    }
+}
+
+bool record_out_was_taken(struct record_out *out)
+{
+    struct stat st;
+
+    if (out->settled == out->records || fstat(STDOUT_FILENO, &st) != 0 ||
+        !(S_ISFIFO(st.st_mode) || S_ISSOCK(st.st_mode))) {
+        return true;
+    }
+    await_empty_pipe(out->cli);
+    watch_reader(READER_STAYS_MS);
+    if (output_reader_left()) {
+        return false;
+    }
+    out->settled = out->records;
+    return true;
 }

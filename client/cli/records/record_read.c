@@ -127,10 +127,17 @@ static int32_t partition_get(const json_t *value)
     return n >= 0 && n <= INT32_MAX ? (int32_t)n : -1;
 }
 
+bool record_is_incomplete_line(const char *line, size_t size)
+{
+    return size == strlen(RECORDS_INCOMPLETE_LINE) && memcmp(line, RECORDS_INCOMPLETE_LINE, size) == 0;
+}
+
 bool record_is_json(const char *line, size_t size)
 {
     struct record_read r = {.object = json_loadb(line, size, JSON_ALLOW_NUL, NULL)};
-    bool is_record = json_is_object((json_t *)r.object) && fields_check(&r, r.object);
+    bool has_value = json_object_get(r.object, "value") != NULL || json_object_get(r.object, "value_base64") != NULL;
+    bool has_place = json_object_get(r.object, "key") != NULL || json_object_get(r.object, "offset") != NULL;
+    bool is_record = has_value && (has_place || fields_check(&r, r.object));
 
     record_read_close(&r);
     return is_record;
@@ -150,7 +157,11 @@ bool record_read_json(struct record_read *r, const char *line, size_t size, stru
         return false;
     }
     r->topic = json_string_value(json_object_get(object, "topic"));
-    r->partition = partition_get(json_object_get(object, "partition"));
+    const json_t *partition = json_object_get(object, "partition");
+    if (partition != NULL && !json_is_null(partition) && !json_is_integer(partition)) {
+        return refuse(r, "\"partition\" is not a whole number");
+    }
+    r->partition = partition_get(partition);
     time = json_object_get(object, "timestamp_ms");
     if (time != NULL && !json_is_integer(time)) {
         return refuse(r, "\"timestamp_ms\" is not a whole number");

@@ -5,6 +5,8 @@
 #include <cairn/producer.h>
 
 #define RECORD_HEADERS_MAX 1024
+/* The last line of a "cairn consume --json" that has failed. */
+#define RECORDS_INCOMPLETE_LINE "{\"error\":\"INCOMPLETE\",\"text\":\"cairn consume did not read all records\"}"
 
 struct record_read {
     void *object;   /* memory to which the message points */
@@ -16,8 +18,12 @@ struct record_read {
     char error[160]; /* the error in the line */
 };
 
-/* Whether @line is meant as a record: a JSON object with a value, and with no field that records do not have. */
+/* Whether @line is meant as a record: a JSON object with a value, and either with a key or an offset, or with no field
+ * that records do not have. */
 bool record_is_json(const char *line, size_t size);
+
+/* Whether @line is RECORDS_INCOMPLETE_LINE. */
+bool record_is_incomplete_line(const char *line, size_t size);
 
 /* Sets key, value, headers and time of @message. They are valid until record_read_close, which must always be
  * called. */

@@ -6,10 +6,13 @@
 
 #include "client/cli/records/name_pattern.h"
 
-static int add(struct topic_choice *choice, const char *name, uint32_t partition_count)
+/* Takes over @description. */
+static int add(struct topic_choice *choice, const char *name, uint32_t partition_count,
+               struct cairn_topic_info *description)
 {
     for (size_t i = 0; i < choice->count; i++) {
         if (strcmp(choice->names[i], name) == 0) {
+            cairn_topic_info_free(description);
             return EXIT_OK;
         }
     }
@@ -17,12 +20,17 @@ static int add(struct topic_choice *choice, const char *name, uint32_t partition
     choice->names = names != NULL ? names : choice->names;
     uint32_t *counts = reallocarray(choice->partition_counts, choice->count + 1, sizeof *counts);
     choice->partition_counts = counts != NULL ? counts : choice->partition_counts;
-    char *copy = names != NULL && counts != NULL ? strdup(name) : NULL;
+    struct cairn_topic_info **descriptions =
+        (struct cairn_topic_info **)reallocarray((void *)choice->descriptions, choice->count + 1, sizeof(void *));
+    choice->descriptions = descriptions != NULL ? descriptions : choice->descriptions;
+    char *copy = names != NULL && counts != NULL && descriptions != NULL ? strdup(name) : NULL;
     if (copy == NULL) {
+        cairn_topic_info_free(description);
         fprintf(stderr, "cairn: out of memory\n");
         return EXIT_FAILED;
     }
     names[choice->count] = copy;
+    descriptions[choice->count] = description;
     counts[choice->count++] = partition_count;
     return EXIT_OK;
 }
@@ -35,9 +43,7 @@ static int add_named(struct topic_choice *choice, struct cli *cli, const char *n
     if (cairn_admin_describe_topic(cli->client, name, cli_left_ms(cli), &info, &error) != 0) {
         return cli_fail(&error);
     }
-    int rv = add(choice, name, info->partition_count);
-    cairn_topic_info_free(info);
-    return rv;
+    return add(choice, name, info->partition_count, info);
 }
 
 /* @regex: @pattern compiled; NULL: @pattern has wildcards. */
@@ -56,7 +62,7 @@ static int add_matching(struct topic_choice *choice, struct cli *cli, const char
         const char *name = all->topics[i].name;
         if (regex != NULL ? name_pattern_matches(regex, name) : fnmatch(pattern, name, 0) == 0) {
             found = true;
-            rv = add(choice, name, all->topics[i].partition_count);
+            rv = add(choice, name, all->topics[i].partition_count, NULL);
         }
     }
     cairn_topic_list_free(all);
@@ -98,7 +104,9 @@ void topic_choice_close(struct topic_choice *choice)
 {
     for (size_t i = 0; i < choice->count; i++) {
         free(choice->names[i]);
+        cairn_topic_info_free(choice->descriptions[i]);
     }
+    free((void *)choice->descriptions);
     free((void *)choice->names);
     free(choice->partition_counts);
 }

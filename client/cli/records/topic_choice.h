@@ -7,6 +7,7 @@
 struct topic_choice {
     char **names; /* each topic once */
     uint32_t *partition_counts;
+    struct cairn_topic_info **descriptions; /* NULL for a topic that only a pattern has found */
     size_t count;
     bool offers_regex; /* the command has --include */
 };

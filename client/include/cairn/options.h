@@ -60,8 +60,8 @@
  *   partitioner              the hash that chooses a key's partition. murmur2 agrees with Java, kafka-python, franz-go
  *                            and kafkajs; crc32 with librdkafka, confluent-kafka and kcat; fnv1a with Sarama.
  *                            librdkafka's names murmur2_random, consistent_random and fnv1a_random work too. An empty
- *                            key is hashed like any other. Default: murmur2, but once.partitioner for a topic with
- *                            once.by, a schedule topic or its target
+ *                            key is hashed like any other. Default: the topic's once.partitioner, which is murmur2
+ *                            unless it was set
  *   choose_partitions        true: the program chooses partitions. false: a record with a key is refused if its
  *                            partition is 0, as in a message that leaves it unset, and the key belongs to another one.
  *                            Default: false

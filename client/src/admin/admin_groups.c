@@ -425,6 +425,8 @@ static int set_offsets(struct cairn_client *client, const char *group, bool shar
         items[i].topic_id.len = CAIRN_ID_SIZE;
         items[i].partition = (uint32_t)offsets[i].partition;
         items[i].offset = offsets[i].offset;
+        char *metadata = admin_borrow(client->driver.engine.offset_metadata);
+        items[i].metadata = (ProtobufCBinaryData){strlen(metadata), (uint8_t *)metadata};
         pointers[i] = &items[i];
     }
     m.group = admin_borrow(group);
@@ -449,6 +451,11 @@ static int set_offsets(struct cairn_client *client, const char *group, bool shar
     free(pointers);
     free(ids);
     return rv;
+}
+
+void admin_set_offset_metadata(struct cairn_client *client, const char *metadata)
+{
+    client->driver.engine.offset_metadata = admin_borrow(metadata);
 }
 
 int admin_reset_partitions(struct cairn_client *client, const char *group, bool share,

@@ -12,5 +12,8 @@ int admin_reset_partitions(struct cairn_client *client, const char *group, bool 
 /* Creates the share group, and sets its start offsets in the partitions that it has not begun to read. */
 int admin_start_share_group(struct cairn_client *client, const char *group, const struct cairn_topic_partition *offsets,
                             size_t count, uint32_t timeout_ms, struct cairn_error *error);
+/* From now on, all offsets that @client commits or sets have this metadata, which it borrows. Call it before a consumer
+ * is opened. */
+void admin_set_offset_metadata(struct cairn_client *client, const char *metadata);
 
 #endif

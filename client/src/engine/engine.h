@@ -68,6 +68,7 @@ struct engine {
     struct engine_config config;
     char client_id[1026]; /* a quota names up to 1,024 bytes; one more keeps longer ids from matching it */
     char rack[CLIENT_RACK_MAX + 1];
+    char *offset_metadata; /* borrowed; sent with each committed offset, unless it is NULL */
     struct buf_pool *pool;
     struct rng rng;
     uint64_t now_ns;      /* of the turn */

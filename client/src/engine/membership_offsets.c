@@ -356,6 +356,8 @@ static bool commit_send(struct membership_offsets *o, uint64_t timeout_ns)
         item->topic_id.len = sizeof part->of;
         item->partition = part->partition;
         item->offset = part->offset;
+        item->metadata.data = (uint8_t *)g->engine->offset_metadata;
+        item->metadata.len = g->engine->offset_metadata != NULL ? strlen(g->engine->offset_metadata) : 0;
         pointers[m.n_offsets++] = item;
     }
     if (o->transaction != NULL) {

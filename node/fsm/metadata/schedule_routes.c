@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "node/fsm/cluster_features.h"
 #include "node/fsm/metadata/topic_config.h"
 
 /* @after NULL begins, and NULL ends. */
@@ -67,11 +68,12 @@ const struct metadata_topic *schedule_source_after(const struct metadata_fsm *m,
 uint8_t schedule_partitioner_of(const struct metadata_fsm *m, const struct metadata_topic *t)
 {
     const char *name = metadata_topic_config(t, "once.partitioner");
-    bool is_enforced = t->rules.schedule.enabled || t->rules.once.window_ms != 0;
+    bool applies =
+        metadata_fsm_version(m) >= SAFE_DEFAULTS_VERSION || t->rules.schedule.enabled || t->rules.once.window_ms != 0;
 
     for (int i = ONCE_MURMUR2 + 1; i < ONCE_PARTITIONERS; i++) {
         if (strcmp(name, once_partitioner_names[i]) == 0) {
-            return is_enforced || schedule_source_after(m, t->name, NULL) != NULL ? (uint8_t)i : ONCE_MURMUR2;
+            return applies || schedule_source_after(m, t->name, NULL) != NULL ? (uint8_t)i : ONCE_MURMUR2;
         }
     }
     return ONCE_MURMUR2;

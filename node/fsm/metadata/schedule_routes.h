@@ -34,9 +34,8 @@ const struct metadata_topic *schedule_rules_of_target(const struct metadata_fsm 
 /* The next schedule topic after @after (NULL: the first) whose target has the name @target. NULL: there is none. */
 const struct metadata_topic *schedule_source_after(const struct metadata_fsm *m, const char *target,
                                                    const struct metadata_topic *after);
-/* The hash by which Cairn's own producers place a key in @t (enum once_partitioner). It is once.partitioner with
- * once.by, in a schedule topic, and in a target, where an event must get the partition of its timer. Elsewhere it is
- * murmur2. */
+/* The hash by which Cairn's own producers place a key in @t (enum once_partitioner). It is once.partitioner. Before
+ * SAFE_DEFAULTS_VERSION, some nodes use that only with once.by, in a schedule topic and in a target, so all do. */
 uint8_t schedule_partitioner_of(const struct metadata_fsm *m, const struct metadata_topic *t);
 
 struct schedule_routes *schedule_routes_new(const struct metadata_fsm *m) MUST_USE; /* NULL: out of memory */

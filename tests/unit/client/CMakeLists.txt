@@ -29,6 +29,7 @@ if(NOT CAIRN_SANITIZE AND NOT CAIRN_FUZZ)
     set_tests_properties(client_symbols PROPERTIES TIMEOUT 60 LABELS unit)
 endif()
 cairn_test(test_client_problems SOURCES test_problems.c LIBS cairn_api)
+cairn_test(test_client_key_sample SOURCES test_key_sample.c LIBS cairn_api)
 cairn_test(test_client_name_pattern SOURCES test_name_pattern.c ${CMAKE_SOURCE_DIR}/client/cli/records/name_pattern.c LIBS cairn_schema)
 cairn_test(test_client_replay_plan SOURCES test_replay_plan.c ${CMAKE_SOURCE_DIR}/client/cli/mirror/replay_plan.c LIBS cairn_base)
 cairn_test(test_client_switchover_plan SOURCES test_switchover_plan.c ${CMAKE_SOURCE_DIR}/client/cli/mirror/switchover_plan.c

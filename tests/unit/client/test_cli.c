@@ -580,7 +580,13 @@ static void consume_skips_damage_and_says_so(void **state)
     run(&r, &s, CAIRN_CLI " consume -t " WORLD_TOPIC " --format '%o,' -X on_damaged=retry");
     expect(&r, 1, "partition 0 at offset 10");
     assert_null(strstr(r.out, "20,"));
+    struct world_group group;
+    world_group_serve(&group, &s);
+    run(&r, &s, CAIRN_CLI " consume -t " WORLD_TOPIC " --format '%o,' --group careful");
+    expect(&r, 1, "partition 0 at offset 10");
+    assert_int_equal(world_group_served_offset(&group, &s, "careful", 0), 10);
     server_stop(&s);
+    world_group_close(&group);
 }
 
 static void consume_refuses_what_makes_no_sense(void **state)

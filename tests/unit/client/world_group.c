@@ -182,6 +182,8 @@ static void ask_commit(struct asked *a)
         parts[i].partition = (int32_t)m->offsets[i]->partition;
         parts[i].offset = m->offsets[i]->offset;
         parts[i].leader_epoch = -1;
+        parts[i].metadata = m->offsets[i]->metadata.data;
+        parts[i].metadata_size = (uint32_t)m->offsets[i]->metadata.len;
     }
     a->memory = parts;
     a->group->commits++;

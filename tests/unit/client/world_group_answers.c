@@ -86,6 +86,10 @@ static void answer_fetch(struct asked *a)
         offsets[i].topic = (char *)(uintptr_t)WORLD_TOPIC;
         offsets[i].partition = (uint32_t)fetch->parts[i].partition;
         offsets[i].offset = fetch->parts[i].offset;
+        if (fetch->parts[i].metadata_out != NULL) {
+            struct blob *metadata = fetch->parts[i].metadata_out;
+            offsets[i].metadata = (ProtobufCBinaryData){metadata->size, (uint8_t *)metadata->data};
+        }
         pointers[i] = &offsets[i];
     }
     m.n_offsets = fetch->n_parts;
