@@ -384,9 +384,10 @@ static int check_own_right(struct native_session *session, struct native_call *c
         native_fail(r, ERR_INVALID, text);
         return 0;
     }
-    /* A lack of Describe only hides something, so it is no refusal to log. */
+    /* A lack of Describe only hides something, so it is no refusal to log. Nor is it one if the question has a prefix,
+     * which no operation has. */
     bool of_all = own.prefixed && strcmp(own.name, ACL_EVERY) == 0;
-    int rv = own.operation == ACL_DESCRIBE || of_all
+    int rv = own.operation == ACL_DESCRIBE || own.prefixed
                  ? 0
                  : service_authorize_as(s, &r->ctx, own.operation, own.resource, own.name);
 

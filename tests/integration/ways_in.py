@@ -77,6 +77,11 @@ def a_denial_names_its_grant(cluster, node):
         cluster.cairn(line, 1, f"for these rights:\ncairn acl allow intern {grant}", INTERN)
         cluster.cairn(f"acl allow intern {grant}")
         cluster.cairn(line, profile=INTERN)
+    cluster.cairn("acl allow intern --write topic:more")
+    cluster.cairn("produce more --fixed-key k", stdin="v\n", profile=INTERN)
+    check(
+        "topic:more" not in cluster.cairn("acl missing", None), "a look at the topic's keys counts as a missing right"
+    )
     with Kafka(node) as kafka:
         check(not kafka.scram("intern", PASSWORD).errors() and kafka.ask("metadata", 9, name="cards").errors(), "cards")
     cluster.cairn("acl missing", 0, "--describe topic:cards  # from 127.0.0.1; a producer needs --write")

@@ -1,8 +1,8 @@
 #include "client/cli/records/partition_choice.h"
 
+#include <cairn/access.h>
 #include <string.h>
 
-#include "client/cli/cluster/own_rights.h"
 #include "client/src/admin/admin_answer.h"
 #include "proto/api/key_sample.h"
 #include "proto/native/merge.h"
@@ -50,17 +50,29 @@ static int read_sample(struct partition_choice *p, struct key_sample *sample, st
     return rv;
 }
 
+/* With a prefix, the nodes do not record the question as a right that the user lacks. */
+static bool is_write_only(struct cli *cli, const char *topic)
+{
+    const struct cairn_acl asked = {
+        .user = "", .host = "", .operation = "read", .resource = "topic", .name = topic, .prefixed = true};
+    struct cairn_access *answer = NULL;
+    int rv = cairn_admin_check_access(cli->client, &asked, cli_left_ms(cli), &answer, NULL);
+    bool is_denied = rv == CAIRN_ERR_TOPIC_FORBIDDEN || (rv == 0 && !answer->allowed);
+
+    cairn_access_free(answer);
+    return is_denied;
+}
+
 static void compare_with_topic(struct partition_choice *p)
 {
     struct key_sample sample = {0};
     struct cairn_error error;
-    int rv = own_right_check(p->cli, "read", "topic", p->topic, &error);
 
     /* A user who may only write cannot see the records, and gets the topic's configured hash as programs do. */
-    if (rv == CAIRN_ERR_TOPIC_FORBIDDEN) {
+    if (is_write_only(p->cli, p->topic)) {
         return;
     }
-    rv = read_sample(p, &sample, &error);
+    int rv = read_sample(p, &sample, &error);
     if (rv != 0 && sample.n_keys == 0) {
         (void)snprintf(p->obstacle, sizeof p->obstacle, "the topic's keys cannot be read to find their hash (%s). %s",
                        error.text, WAYS_ON);
