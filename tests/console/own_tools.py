@@ -179,7 +179,7 @@ def if_missing_compares_the_topic(s):
     s.run("topic create events")
     for name, create in ("a", "topic create a -c schedule.target=events"), ("b", "schedule create b --target events"):
         s.run(f"topic create {name}")
-        s.run(f"produce {name} --fixed-key early-{name} --header deliver_at=1000000000000", stdin="due\n")
+        s.run(f"produce {name} --fixed-key early-{name} --header deliver_at=1000000000000", stdin="due")
         follow_advice(s, f"cairn {create} --if-missing")
     wait_until("the early timers fire", lambda: len(s.read("events")) == 2, LIMIT_S)
 
