@@ -154,6 +154,7 @@ def main(build):
             permissions(cairn)
         with Cluster.started(build, nodes=1) as cluster:
             cairn = Cairn(cluster)
+            cairn.run("config alter authorization=off")  # the newest point may have enforced ACLs
             cairn.run(f"restore --from {url} --topic orders --dry-run", says="restored without them")
             cairn.run(f"restore --from {url} --topic timers --topic orders")
             cairn.run("restore finish")

@@ -228,7 +228,7 @@ static int change(struct setup *s, bool creates)
         await_topics(s);
         print_result(s, creates);
     }
-    if (rv == EXIT_OK && (r->copy_acls || r->sync_acls)) {
+    if (rv == EXIT_OK && (s->args.acls || s->args.sync_acls)) { /* a default source may have none */
         rules_ask_and_warn(s->cli);
     }
     return rv;
