@@ -324,6 +324,30 @@ static int check_services(const struct config *c, char *errmsg)
     return 0;
 }
 
+/* Whoever can alter a download of keys can log in as any user. The message has no URL, which may contain a password. */
+static int check_keys_url(const struct config *c, const char *key, const char *url, char *errmsg)
+{
+    char origin[OIDC_URL_SIZE];
+
+    if (c->insecure || strncmp(url, "http://", strlen("http://")) != 0) {
+        return 0;
+    }
+    const char *host = url + strlen("http://");
+    const char *end = host + strcspn(host, "/?#");
+    const char *at = memchr(host, '@', (size_t)(end - host));
+    if (at != NULL) {
+        host = at + 1;
+    }
+    (void)snprintf(origin, sizeof origin, "http://%.*s", (int)(end - host), host);
+    if (oidc_url_valid(origin)) {
+        return 0;
+    }
+    MSG("%s has http://, so anybody on the network path could supply keys and log in. Use https:// or a file of keys, "
+        "or accept that with insecure = true",
+        key);
+    return ERR_CONFIG;
+}
+
 static int check_oidc(const struct config *c, char *errmsg)
 {
     const struct {
@@ -389,6 +413,12 @@ int config_check(const struct config *c, char *errmsg)
     }
     if (rv == 0) {
         rv = check_services(c, errmsg);
+    }
+    if (rv == 0) {
+        rv = check_keys_url(c, "sasl.oauthbearer.jwks.endpoint.url", c->oauth_jwks_url, errmsg);
+    }
+    if (rv == 0) {
+        rv = check_keys_url(c, "oauth.services.jwks.url", c->services_jwks_url, errmsg);
     }
     if (rv == 0 && c->raft_election_timeout_ms <= 2 * c->raft_heartbeat_ms) {
         MSG("raft.election.timeout.ms = %" PRIu32 ": too short; allowed: more than %" PRIu32

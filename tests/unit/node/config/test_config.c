@@ -678,6 +678,38 @@ static void kafkas_listeners_are_of_the_same_row(void **state)
                  "kafka.listeners = a@h:1", "more than 8");
 }
 
+static void keys_of_tokens_cross_no_network_in_plaintext(void **state)
+{
+    static const char *const issuers[][3] = {
+        {"sasl.oauthbearer.jwks.endpoint.url", "--oauth.issuer=i", "--oauth.audience=a"},
+        {"oauth.services.jwks.url", "--oauth.services.issuer=i", "--oauth.services.audience=a"}};
+    static const struct {
+        const char *url;
+        bool is_safe;
+    } cases[] = {
+        {"https://idp.example/keys", true},       {"http://127.0.0.1:8080/keys", true},
+        {"http://localhost/keys", true},          {"http://user:secret@[::1]:8080?a=b", true},
+        {"http://idp.example/keys", false},       {"http://192.0.2.1/@127.0.0.1", false},
+        {"http://127.0.0.1.example/keys", false}, {"http://localhost:secret@idp.example/keys", false},
+    };
+    struct fixture *f = *state;
+    char url[200];
+
+    for (size_t i = 0; i < sizeof issuers / sizeof *issuers; i++) {
+        for (size_t k = 0; k < sizeof cases / sizeof *cases; k++) {
+            (void)snprintf(url, sizeof url, "--%s=%s", issuers[i][0], cases[k].url);
+            const char *const *flags = FLAGS(NODE, SEEDS, url, issuers[i][1], issuers[i][2]);
+            assert_loads(f, flags, ENVIRONMENT("CAIRND_INSECURE=true"));
+            if (cases[k].is_safe) {
+                assert_loads(f, flags, NULL);
+            } else {
+                assert_fails(f, flags, NULL, issuers[i][0], "https://", "insecure = true");
+                assert_null(strstr(f->errmsg, "secret"));
+            }
+        }
+    }
+}
+
 static void sizes_and_times_fit_together(void **state)
 {
     struct fixture *f = *state;
@@ -1014,6 +1046,7 @@ int main(void)
         TEST(the_own_seed_leads_to_the_own_peer_listener),
         TEST(listeners_can_be_reached_and_do_not_collide),
         TEST(kafkas_listeners_are_of_the_same_row),
+        TEST(keys_of_tokens_cross_no_network_in_plaintext),
         TEST(sizes_and_times_fit_together),
         TEST(places_are_tried_and_nothing_is_left_behind),
         TEST(a_full_disk_is_no_wrong_configuration),
