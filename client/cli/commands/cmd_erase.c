@@ -17,6 +17,9 @@
 
 #define POLL_MS 200
 #define REPORT_POLLS 25 /* between two messages on what the command waits for */
+/* "erase key" without --timeout gives up after so long without progress: while a node with a replica is down, ... */
+#define NODE_DOWN_MAX_MS 20000
+#define STALL_MAX_MS 600000 /* ... and otherwise. The copying of one partition shows no progress until it ends */
 #define REQUESTS_SHOWN 20
 #define BUCKET_AWAITED_MAX_MS 3600000 /* --wait leaves out a bucket that keeps its objects for longer */
 
@@ -250,10 +253,73 @@ static int conclude(struct cli *cli, const struct status_args *args, const Statu
     return problem != NULL ? EXIT_FAILED : EXIT_OK;
 }
 
-/* Without --timeout, only each response has a time limit. */
+/* NULL: there is none. */
+static const Cairn__Native__ErasureItem *find_hold(const Status *s, const char *kind)
+{
+    for (size_t i = 0; i < s->n_holds; i++) {
+        if (strcmp(s->holds[i]->kind, kind) == 0) {
+            return s->holds[i];
+        }
+    }
+    return NULL;
+}
+
+/* What keeps the records of keys readable comes before what holds up a round. */
+static void report_waiting(const Status *s, const struct status_args *args)
+{
+    const Cairn__Native__ErasureItem *hold = find_hold(s, "keys_node");
+
+    if (hold == NULL) {
+        hold = find_hold(s, "keys");
+    }
+    if (hold == NULL && s->n_holds > 0) {
+        hold = s->holds[0];
+    }
+    if (hold != NULL) {
+        print_hold(stderr, "cairn: waiting: ", hold, 0);
+    } else if (args->is_quiet) {
+        (void)fprintf(stderr, "cairn: waiting: not all replicas have erased the records yet\n");
+    }
+}
+
+struct erase_progress {
+    json_t *seen; /* the holds so far, as keys */
+    uint64_t last_ns;
+};
+
+/* Only a new hold is progress, so holds that come and go cannot keep the command waiting for ever. */
+static bool has_stalled(struct erase_progress *progress, const Status *s)
+{
+    uint64_t limit_ms = find_hold(s, "keys_node") != NULL ? NODE_DOWN_MAX_MS : STALL_MAX_MS;
+    char key[3 * ERRMSG_SIZE];
+
+    for (size_t i = 0; i < s->n_holds; i++) {
+        const Cairn__Native__ErasureItem *hold = s->holds[i];
+        (void)snprintf(key, sizeof key, "%" PRIu32 " %s %s", hold->node, hold->name, hold->text);
+        if (strncmp(hold->kind, "keys", strlen("keys")) == 0 && json_object_get(progress->seen, key) == NULL &&
+            json_object_set_new_nocheck(progress->seen, key, json_true()) == 0) {
+            progress->last_ns = clock_ns();
+        }
+    }
+    return (clock_ns() - progress->last_ns) / 1000000 > limit_ms;
+}
+
+static int give_up(const Status *s, const struct status_args *args, const char *why)
+{
+    report_waiting(s, args);
+    (void)fprintf(stderr,
+                  "cairn: the erasure %s, and records may still be readable; the cluster goes on. Follow it with "
+                  "\"cairn erase describe --request %" PRIu64 " --until unreadable\", and then repeat this command to "
+                  "check for copies\n",
+                  why, args->request);
+    return EXIT_FAILED;
+}
+
+/* Without --timeout, only each response has a time limit, and "erase key" ends when nothing makes progress. */
 static int await_progress(struct cli *cli, const struct status_args *args, const Status *begun)
 {
     uint64_t keys_index = begun->keys_index;
+    struct erase_progress progress = {json_object(), clock_ns()};
     uint64_t last_round = 0;
     char wait[HUMAN_SIZE];
     int rv = -1;
@@ -264,12 +330,16 @@ static int await_progress(struct cli *cli, const struct status_args *args, const
             cli_answered(cli);
         }
         if (poll(&(struct pollfd){.fd = cli->stop_fd, .events = POLLIN}, 1, POLL_MS) > 0) {
-            return EXIT_FAILED;
+            rv = EXIT_FAILED;
+            break;
         }
         int asked = ask(cli, CAIRN__NATIVE__ERASE_ACTION__ERASE_STATUS, args, &s);
         if (asked != EXIT_OK) {
-            return asked;
+            rv = asked;
+            break;
         }
+        bool is_late = cli->timeout_given && cli_left_ms(cli) <= 3 * POLL_MS;
+        bool is_stalled = has_stalled(&progress, s);
         bool is_disks = args->until != NULL && strcmp(args->until, "disks") == 0;
         /* It is UINT64_MAX while the metadata leader does not respond. */
         keys_index = args->request != 0 || keys_index == UINT64_MAX ? s->keys_index : keys_index;
@@ -280,19 +350,21 @@ static int await_progress(struct cli *cli, const struct status_args *args, const
                 (void)fprintf(stderr, "cairn: only the disks are complete. The bucket needs about %s more\n",
                               lag_duration(s->bucket_wait_ms, wait));
             }
-        } else if (cli->timeout_given && cli_left_ms(cli) <= 3 * POLL_MS) {
-            if (!args->is_quiet) {
-                print_status(cli, s, "");
-            }
+        } else if (args->is_quiet && is_late) {
+            rv = give_up(s, args, "is not complete within --timeout");
+        } else if (args->is_quiet && !cli->timeout_given && is_stalled) {
+            rv = give_up(s, args, "makes no progress");
+        } else if (is_late) {
+            print_status(cli, s, "");
             (void)fprintf(stderr, "cairn: the %s is not complete within --timeout; the cluster goes on\n",
                           args->wait ? "round" : "erasure");
             rv = EXIT_FAILED;
-        } else if (polls % REPORT_POLLS == 0 && (polls / REPORT_POLLS & (polls / REPORT_POLLS - 1)) == 0 &&
-                   s->n_holds > 0) { /* at doubling intervals */
-            print_hold(stderr, "cairn: waiting: ", s->holds[0], 0);
+        } else if (polls % REPORT_POLLS == 0 && (polls / REPORT_POLLS & (polls / REPORT_POLLS - 1)) == 0) {
+            report_waiting(s, args); /* at doubling intervals */
         }
         message_free(s);
     }
+    json_decref(progress.seen);
     return rv;
 }
 

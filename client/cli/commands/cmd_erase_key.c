@@ -919,8 +919,10 @@ const struct command command_erase_key = {
         "The command reads the topics, and erases each key in every encoding that decodes to exactly that key, with "
         "its retries and dead letters. In a compacted topic it first writes a tombstone. It waits until the records "
         "are unreadable, reads the topics again, and exits with status 1 if any record has or may have one of the "
-        "keys. Each of these steps takes at most --timeout, if that is given. The cluster never stores a key: it keeps "
-        "a salted hash until one round "
+        "keys. Each of these steps takes at most --timeout, if that is given. Otherwise it stops waiting after 10 "
+        "minutes "
+        "without progress, or after 20 seconds if a node with a replica is down. The cluster never stores a key: it "
+        "keeps a salted hash until one round "
         "later. In the file, blank lines and the blanks or quotes around a key do not count. Tiered topics and those "
         "with deletion.protection are refused. The command also checks that there is enough disk space to rewrite "
         "each partition. A partition can have at most 200,000 keys waiting.",

@@ -61,6 +61,11 @@ static void node_responded(struct task *t, struct peer_response *r)
 
     if (r->error == 0) {
         erase_take_blocked_keys(t, r->node, response);
+    } else if (r->error != ERR_BUSY) {
+        erase_items_add(&pass->report->holds, "keys_node", r->node, "",
+                        "the node may have records of the keys, and does not respond. Start it, or run \"cairn node "
+                        "decommission %" PRIu32 "\"",
+                        r->node);
     }
     for (size_t i = 0; r->error == 0 && i < response->n_replicas; i++) {
         const Cairn__Native__ErasureReplica *replica = response->replicas[i];
