@@ -4,7 +4,8 @@ import json
 import subprocess
 from pathlib import Path
 
-from cairntest import Cairn, Cluster, check, wait_until
+from cairntest import Cairn, Cluster, check, say, wait_until
+from locksmith import own_network
 from mirror_reverse import CONFIG, LIMIT_S, same, wait_equal, wait_state
 from standby import SCHEMA, private_file, profile, two_clusters
 
@@ -76,6 +77,92 @@ def restore_protects(env):
         as_user(new, "intern").run("consume salaries", 1, "not authorized")
         as_user(new, "billing").run("consume salaries", says="100")
         finish_keeps_unread_records(admin)
+
+
+def new_name_keeps_denials(admin, url):
+    restore = f"restore --from {url} --topic salaries --as copy"
+    admin.run("acl allow intern --read '*'")
+    admin.run(restore, 1, "cairn acl deny 'intern' --read topic:copy")
+    admin.run("acl deny intern --read topic:copy")
+    admin.run(restore)
+    as_user(admin, "intern").run("consume copy", 1, "not authorized")
+    admin.run("restore finish")
+
+    admin.run("acl deny --role guests --host 127.0.0.2 --all 'sal*'")
+    admin.run("acl deny billing --write salaries")
+    admin.run("topic delete salaries --yes")
+    for rule in "--role 'guests' --host 127.0.0.2", "'intern'":
+        admin.run("topic undelete salaries --as pay", 1, f"cairn acl deny {rule} --read topic:pay")
+        admin.run(f"acl deny {rule} --read topic:pay")
+    admin.run("topic undelete salaries --as pay")
+    as_user(admin, "intern").run("consume pay", 1, "not authorized")
+
+
+def required_logins_bring_acls(env, old, url):
+    old.run("config alter authentication=required --force")
+    old.until("backup now")
+    with Cluster.started(env.build_dir, nodes=1, config=CONFIG) as target:
+        new = Cairn(target)
+        through_socket(new).run(f"restore --from {url}", says="so will this cluster")
+        as_user(new, "intern").run("consume salaries", 1, "not authorized")
+        as_user(new, "billing").run("consume salaries", says="100")
+
+
+def guarded_source_protects(env):
+    """The source has no security config. It requires logins only because its HTTP port is on the network."""
+    if not own_network():
+        say("SKIPPED: this system allows no network namespace")
+        return
+    with (
+        Cluster(env.cairnd, 1, config=CONFIG | {"http.listen": "0.0.0.0:0"}) as source,
+        Cluster.started(env.build_dir, nodes=1, config=CONFIG) as target,
+    ):
+        node = source.nodes[1]
+        old, new = through_socket(Cairn(source)), Cairn(target)
+        subprocess.run([old.program, "cluster", "cert", "--dir", f"{source.dir}/ca", "--node=1=127.0.0.1"], check=True)
+        node.start(["--tls.dir=ca/node-1"])
+        url = Path(source.dir, "bucket").as_uri()
+        create_users(old)
+        old.run("topic create salaries -p 1")
+        old.run("produce salaries", stdin="100\n")
+        old.run("acl allow billing --read salaries")
+        old.run("acl deny intern --read salaries")
+        old.run(f"config alter bucket.url={url} backup.pause.max.ms=5000")
+        old.until("backup now")
+
+        new.run(f"restore --from {url} --topic salaries", 1, "config alter authentication=required")
+        admin = through_socket(new)
+        admin.run(f"restore --from {url}", says="this cluster will require logins")
+        new.run("consume salaries", 1, "requires authentication")
+        as_user(new, "billing").run("consume salaries", says="100")
+        as_user(new, "billing").run("topic create more", 1, "not authorized")
+        admin.run("restore finish")
+        new_name_keeps_denials(admin, url)
+        old.run(f"restore --from {url} --topic salaries --as copy", 1, "cairn acl deny 'intern' --read topic:copy")
+        required_logins_bring_acls(env, old, url)
+
+
+def erase_key_gives_up(env):
+    with Cluster.started(env.build_dir, nodes=3) as cluster:
+        cairn = Cairn(cluster, bootstrap=cluster.nodes[1].address)
+        cairn.until("config alter erase.deadline.ms=2592000000")
+        cairn.run("topic create cards -p 1 -r 3")
+        cairn.run("produce cards -K =", stdin="c-1=a\nc-2=b\n")
+        cluster.nodes[3].kill()
+        cairn.until("produce cards -K =", stdin="c-2=c\n")
+        patient = Cairn(cluster, bootstrap=cluster.nodes[1].address, timeout=None)
+        said = wait_until(
+            "the command gives up",
+            lambda: (
+                (done := patient.attempt("erase key cards c-1")).returncode == 1
+                and "makes no progress" in done.stderr
+                and done.stderr
+            ),
+            LIMIT_S,
+        )
+        check("waiting: node 3: " in said and "--until unreadable" in said, said)
+        cluster.nodes[3].start()
+        cairn.until("erase key cards c-1", says="No readable copy")
 
 
 def obstacles(side):
@@ -164,4 +251,7 @@ def keyring_needs_choice(env):
         check(has_plaintext(), "nothing was uploaded")
 
 
-TESTS = {test.__name__: test for test in (restore_protects, standby_protects, keyring_needs_choice)}
+TESTS = {
+    test.__name__: test
+    for test in (restore_protects, guarded_source_protects, erase_key_gives_up, standby_protects, keyring_needs_choice)
+}

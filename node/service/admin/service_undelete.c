@@ -9,6 +9,7 @@
 #include "node/fsm/metadata/offsets_topic.h"
 #include "node/service/admin/admin_internal.h"
 #include "node/service/admin/mirror_ownership.h"
+#include "node/service/admin/topic_denials.h"
 
 #define LEADERS_WAIT_MS 4000u /* the partitions have kept their leaders, so only a failure makes it wait */
 
@@ -105,6 +106,9 @@ static int check_name(struct service_undelete *u, const struct metadata_topic *d
             "another topic is named \"%.150s\" now: delete that one (--replace), or undelete under a new name (--as)",
             name);
         return ERR_TOPIC_EXISTS;
+    }
+    if (rv == 0 && topic_loses_denial(t->service, metadata_fsm_access(m), t->name, name, t->text)) {
+        return ERR_REFUSED;
     }
     return rv;
 }

@@ -7,7 +7,9 @@
 
 #include "node/fsm/metadata/cluster_config.h"
 #include "node/fsm/metadata/offsets_topic.h"
+#include "node/service/access/security_settings.h"
 #include "node/service/admin/mirror_ownership.h"
+#include "node/service/admin/topic_denials.h"
 #include "node/service/restore/preview_internal.h"
 #include "node/service/restore/topic_requests.h"
 #include "node/service/service_audit.h"
@@ -121,6 +123,24 @@ static void check_protection(struct restore_preview *p)
     }
 }
 
+/* The ACLs in this cluster's own backup are out of date. Those of another cluster matter where ACLs are enforced. */
+static void check_denials(struct restore_preview *p)
+{
+    const struct service *s = p->task->service;
+    const char *name = p->spec.new_name;
+    char text[ERRMSG_SIZE];
+
+    if (name[0] == '\0') {
+        return;
+    }
+    bool heeds_source = !restore_is_from_here(s, &p->spec) && (security_protection(s) & PROTECTION_SOME_ACLS) != 0;
+    if (topic_loses_denial(s, metadata_fsm_access(service_metadata(s)), p->spec.topics[0], name, text) ||
+        (heeds_source &&
+         topic_loses_denial(s, metadata_fsm_access(p->saved.metadata), p->spec.topics[0], name, text))) {
+        preview_refuse(p, ERR_REFUSED, "%s", text);
+    }
+}
+
 static void check_gaps(struct restore_preview *p)
 {
     const struct point_expiry *expiry = &p->saved.point->expiry;
@@ -201,7 +221,7 @@ static bool describe_unapplied(struct restore_preview *p, const struct metadata_
                                char text[ERASED_KEYS_TEXT_SIZE])
 {
     const struct metadata_fsm *own = service_metadata(p->task->service);
-    bool is_own = uuid_equal(&p->source.cluster, cluster_uuid(service_cluster(p->task->service)));
+    bool is_own = restore_is_from_here(p->task->service, &p->spec);
     const char *name = restore_name(&p->spec, t);
     const struct topic_request *r = NULL;
     struct topic_requests q;
@@ -255,6 +275,7 @@ void preview_check_plan(struct restore_preview *p, const struct restore_forecast
     check_gaps(p);
     check_field_keys(p);
     check_protection(p);
+    check_denials(p);
     warn_about_damage(p, forecast);
     restore_note_left_out(p->task->service, &p->saved, &p->spec, &p->notes, &p->response);
     if (p->spec.topic_count == 0) {

@@ -134,6 +134,12 @@ static inline const char *restore_name(const Cairn__Native__RestoreSpec *spec, c
     return spec->new_name[0] != '\0' ? spec->new_name : t->name;
 }
 
+/* Whether this cluster has made the backup. */
+static inline bool restore_is_from_here(const struct service *s, const Cairn__Native__RestoreSpec *spec)
+{
+    return memcmp(spec->cluster.data, cluster_uuid(service_cluster(s))->bytes, sizeof(struct uuid)) == 0;
+}
+
 /* ---- restore_forecast.c: finds out why a restore would fail after it has started ---- */
 
 /* It is in the memory of a task, whose `stop` hook closes it. The caller sets the first part, and zeroes the rest. */

@@ -27,17 +27,36 @@ static bool is_omitted(const struct service *s, const Cairn__Native__RestoreSpec
     return !restore_brings_config(s, key) && cluster_config_find(key, NULL) != CLUSTER_CONFIG_BUCKET_KEY_FINGERPRINT;
 }
 
+/* This cluster knows its own ports, so its own backup tells nothing about them. */
+static bool counts_as_guarded(const struct service *s, const struct metadata_fsm *saved,
+                              const Cairn__Native__RestoreSpec *spec)
+{
+    return (restore_is_whole(spec) || !restore_is_from_here(s, spec)) && restore_source_was_guarded(saved);
+}
+
+static void list_config(const char *key, const char *value, Cairn__Native__RestoreConfig *items,
+                        Cairn__Native__RestoreSpec *spec)
+{
+    Cairn__Native__RestoreConfig *item = &items[spec->n_source_configs];
+
+    cairn__native__restore_config__init(item);
+    item->key = (char *)(uintptr_t)key;
+    item->value = (char *)(uintptr_t)value;
+    spec->source_configs[spec->n_source_configs++] = item;
+}
+
 static void list_configs(const struct service *s, const struct metadata_fsm *saved, bool protecting,
                          Cairn__Native__RestoreConfig *items, Cairn__Native__RestoreSpec *spec)
 {
+    const char *replaced = counts_as_guarded(s, saved, spec) ? "authentication" : "";
+
+    if (protecting && replaced[0] != '\0' && is_omitted(s, spec, replaced)) {
+        list_config(replaced, "required", items, spec);
+    }
     cluster_config_for_each (setting, saved) {
         if (spec->n_source_configs < RESTORE_CONFIGS_MAX && is_omitted(s, spec, setting->key) &&
-            (restore_protection_of(setting->key) != NULL) == protecting) {
-            Cairn__Native__RestoreConfig *item = &items[spec->n_source_configs];
-            cairn__native__restore_config__init(item);
-            item->key = (char *)(uintptr_t)setting->key;
-            item->value = (char *)(uintptr_t)setting->value;
-            spec->source_configs[spec->n_source_configs++] = item;
+            (restore_protection_of(setting->key) != NULL) == protecting && strcmp(setting->key, replaced) != 0) {
+            list_config(setting->key, setting->value, items, spec);
         }
     }
 }
@@ -300,6 +319,14 @@ static void warn_about_defaults(const struct service *s, const struct restore_sa
 static void warn_about_logins(const struct service *s, const struct restore_saved *saved, struct restore_notes *notes,
                               Cairn__Native__RestoreResponse *response)
 {
+    if (restore_source_was_guarded(saved->metadata) &&
+        restore_brings_protection(service_metadata(s), "authentication")) {
+        restore_warn(notes, response,
+                     "the source had users or ACLs, and ports on the network, so this cluster will require logins. To "
+                     "follow and finish the restore, log in as an administrator, or use -b unix:DATA_DIR/admin.sock "
+                     "on a node. If the source was open (insecure = true), set authentication=off here");
+        return;
+    }
     cluster_config_for_each (setting, saved->metadata) {
         const struct restore_protection *p = restore_protection_of(setting->key);
         if (p != NULL && strcmp(setting->value, p->strict) == 0 &&

@@ -19,6 +19,8 @@ extern const struct restore_protection restore_protections[RESTORE_PROTECTIONS];
 const struct restore_protection *restore_protection_of(const char *key);
 /* Whether the restore sets the source's config @key in the cluster with the metadata @m. */
 bool restore_brings_protection(const struct metadata_fsm *m, const char *key);
+/* Whether the source may have required logins only through guarded ports, which no config records. */
+bool restore_source_was_guarded(const struct metadata_fsm *saved);
 /* Whether the restore makes p->all strict, whatever the source's value. */
 bool restore_widens_protection(const struct metadata_fsm *m, const struct metadata_fsm *saved,
                                const struct restore_protection *p);
