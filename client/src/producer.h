@@ -33,6 +33,7 @@ struct cairn_producer {
     uint64_t aborted_ns;  /* when the program last aborted one; 0: never */
     bool ending;     /* a thread begins or ends a transaction, or sends offsets with it */
     bool committing; /* the program has not heard yet how its last commit ended */
+    uint32_t transform_max; /* records in the next round of cairn_producer_transform(); 0: all of a poll */
     struct failure_report *failure_report; /* in the current transaction; NULL: none */
 };
 

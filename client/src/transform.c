@@ -1,7 +1,12 @@
 /* The exactly-once loop, made of the public calls of consumers and transactions. */
+#include <sys/param.h>
+#include <time.h>
+
 #include "client/src/consumer.h"
 #include "client/src/producer.h"
 #include "client/src/transaction_input.h"
+
+#define PAUSE_MS 100 /* after a failure, so that a program that calls again does not spin */
 
 static const char what[] = "transform";
 
@@ -55,13 +60,15 @@ static int process_all(const struct transform *t, struct cairn_records *records,
                        void *arg)
 {
     struct cairn_record record;
+    uint32_t max = t->producer->transform_max;
+    uint32_t n = 0;
     int rv = cairn_producer_begin(t->producer, t->step_ms, t->error);
 
     if (rv != 0) {
         return rv; /* the records were not taken, so they come again */
     }
     /* The callback may commit the transaction with cairn_consumer_fail(). The next poll then has the rest. */
-    while (t->producer->is_begun && cairn_records_next(records, &record)) {
+    for (; t->producer->is_begun && (max == 0 || n < max) && cairn_records_next(records, &record); n++) {
         t->error->text[0] = '\0';
         rv = process(arg, t->producer, records, &record, t->error);
         if (rv != 0 && t->error->text[0] == '\0') {
@@ -70,12 +77,14 @@ static int process_all(const struct transform *t, struct cairn_records *records,
         }
         if (rv != 0) {
             t->error->code = rv;
+            t->producer->transform_max = MAX(n, 1U); /* the next round commits what has succeeded so far */
             return t->producer->committing ? rv : abort_after(t, rv);
         }
         if (records->done_by_record) {
             (void)cairn_consumer_done(t->consumer, records->topic, records->partition, record.offset);
         }
     }
+    t->producer->transform_max = n == max ? 2 * max : 0;
     if (!t->producer->is_begun) {
         return 0;
     }
@@ -118,5 +127,8 @@ int cairn_producer_transform(struct cairn_producer *producer, struct cairn_consu
     }
     struct transform t = {producer, consumer, producer->config.transaction_timeout_ms, &failure};
     rv = run(&t, timeout_ms, process, arg);
+    if (rv != 0) {
+        nanosleep(&(struct timespec){.tv_nsec = MIN(timeout_ms, PAUSE_MS) * 1000000L}, nullptr);
+    }
     return rv != 0 ? error_set(error, rv, "%s", failure.text) : 0;
 }

@@ -8,6 +8,7 @@
 #define KEY_MAX_BYTES 1024 /* the search cuts longer keys, so they are left out */
 #define FILTERED_STEP_RECORDS 1000
 #define KEYS_PER_STRAY 20 /* one key in so many may have been put elsewhere by hand */
+#define CHANCE_ODDS 1000  /* a hash has not fitted by chance if the odds against that are so high */
 
 const char *const key_hash_names[ONCE_PARTITIONERS] = {"murmur2", "crc32", "fnv1a"};
 
@@ -108,11 +109,25 @@ static unsigned hashes_that_fit(const struct key_sample *s, uint32_t partitions,
     return fits;
 }
 
+static bool may_fit_by_chance(const struct key_sample *s, uint32_t partitions)
+{
+    uint64_t odds = 1;
+
+    for (uint32_t i = 0; i < s->n_keys && odds < CHANCE_ODDS; i++) {
+        odds *= partitions;
+    }
+    return odds < CHANCE_ODDS;
+}
+
 unsigned key_sample_fits(const struct key_sample *s, uint32_t partitions)
 {
     assert(partitions > 0);
     unsigned fits = hashes_that_fit(s, partitions, false);
 
+    /* A few keys do not overturn the default if added partitions explain them too. */
+    if (fits != 0 && may_fit_by_chance(s, partitions) && hash_fits(s, ONCE_MURMUR2, partitions, true)) {
+        fits |= 1U << ONCE_MURMUR2;
+    }
     return fits != 0 ? fits : hashes_that_fit(s, partitions, true);
 }
 

@@ -935,6 +935,7 @@ const struct command command_consume = {
              "--group, the command stops at this batch, unless you add -X on_damaged=skip. Filters run on the nodes, which send only the records "
              "that match all of them. Patterns are matched once, when the command starts. On a terminal, control "
              "characters other than newlines and tabs are shown as escapes; a pipe or a file gets the exact bytes. "
+             "With --group, a record is committed once the program behind a pipe has read it, even if that fails later. "
              "If an open transaction hides the records of other producers for longer than --timeout, the command "
              "exits with 1. JSON output that is cut short ends with a line that has \"error\".",
     .args = consume_table,

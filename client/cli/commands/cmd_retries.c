@@ -239,6 +239,12 @@ static bool chooses_start(const struct retries_args *a)
     return a->start.from != NULL || a->start.from_group != NULL;
 }
 
+/* The nodes of 0.8.0 do not say it. */
+static bool lacks_start(struct cli *cli, const char *group, const Cairn__Native__DescribeQueuesResponse *m)
+{
+    return m->start_is_unset || !is_configured(cli, group, "share.auto.offset.reset");
+}
+
 /* A new share group starts at the beginning if no record waits. Otherwise only the user knows whether the waiting
  * records are work to do or history. */
 static int choose_start(struct cli *cli, const char *group, struct retries_args *a)
@@ -251,7 +257,7 @@ static int choose_start(struct cli *cli, const char *group, struct retries_args 
     if (admin_describe_queues(cli->client, group, cli->timeout_ms, &m, &error) != 0) {
         return cli_fail(&error);
     }
-    if (m->start_is_unset && !has_share_queue(m) && ask_type(cli, group) != GROUP_CONSUMER) {
+    if (lacks_start(cli, group, m) && !has_share_queue(m) && ask_type(cli, group) != GROUP_CONSUMER) {
         json_t *waiting = share_start_count_skipped(cli, &a->start, group, m, text);
         if (waiting == NULL) {
             a->start.from = "earliest";
@@ -310,7 +316,7 @@ static json_t *warn_of_start(struct cli *cli, const char *group, const struct re
         share_start_check(&a->start, group, m);
         return NULL;
     }
-    if (!m->start_is_unset) {
+    if (!lacks_start(cli, group, m)) {
         return NULL;
     }
     json_t *skipped = share_start_count_skipped(cli, &a->start, group, m, text);

@@ -132,7 +132,8 @@ struct cairn_error {
 CAIRN_API const char *cairn_error_name(int code);
 CAIRN_API const char *cairn_error_text(int code);
 
-/* True if the same call may succeed later. */
+/* True if the same call may succeed later. After CAIRN_ERR_UNKNOWN_OUTCOME the first one may have succeeded too, so a
+ * record that is sent again can be written twice. */
 CAIRN_API bool cairn_error_retriable(int code);
 
 #ifdef __cplusplus

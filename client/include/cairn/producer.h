@@ -165,14 +165,15 @@ CAIRN_API int cairn_producer_flush(struct cairn_producer *producer, uint32_t tim
  * go on. A transaction that is open for longer than transaction_timeout_ms is aborted with the same error. If no newer
  * producer exists, cairn_producer_abort() then succeeds, and this one can begin again. */
 
-/* Sends the results of @record with @producer, and returns 0. Any other value aborts the transaction. @error is never
+/* Sends the results of @record with @producer, and returns 0. A CAIRN_ERR_ code aborts the transaction. @error is never
  * NULL. */
 typedef int (*cairn_transform_callback)(void *arg, struct cairn_producer *producer, const struct cairn_records *records,
                                         const struct cairn_record *record, struct cairn_error *error);
 
 /* One round of the exactly-once loop; call it again and again (client/examples/exactly_once.c). It polls @consumer for
  * at most @timeout_ms, calls @process for each record, and commits the results and the offsets in one transaction. If
- * anything fails, it aborts, and the records come again. The consumer needs the options group_id and auto_commit=false.
+ * anything fails, it aborts, pauses briefly, and the records come again: first those before the one that failed. The
+ * consumer needs the options group_id and auto_commit=false.
  *
  * Returns 0 also if no record came, or a rebalance has intervened. Errors: the value of @process, and those of
  * cairn_consumer_poll and the calls below. After CAIRN_ERR_PRODUCER_FENCED, close the producer and the consumer. After

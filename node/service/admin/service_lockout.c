@@ -280,7 +280,8 @@ int lockout_judge(struct service_config *c, Cairn__Native__NodeCensus *const *no
                          "(cairn user create NAME --admin), or use --force");
     }
     if (connections > 0 && !c->force) {
-        return REFUSE(c, "this would lock out %u connection%s:%s see `cairn client list`. Change them, or use --force",
+        return REFUSE(c, "this would lock out %u connection%s:%s see `cairn client list`. Change them, or use --force. "
+                         "Clients log in only once authentication is \"optional\"",
                       connections, connections == 1 ? "" : "s", names);
     }
     if (silent != 0 && !c->force) {

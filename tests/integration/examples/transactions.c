@@ -217,6 +217,33 @@ static void input_comes_again(void)
     cairn_consumer_close(consumer);
 }
 
+static int refuse_offset(void *refused, struct cairn_producer *producer, const struct cairn_records *records,
+                         const struct cairn_record *record, struct cairn_error *failure)
+{
+    return record->offset == *(int64_t *)refused ? CAIRN_ERR_IO : CAIRN_OK;
+}
+
+static void records_before_a_failing_one_are_committed(void)
+{
+    struct cairn_producer *producer = open_producer("fifth", "60000");
+    struct cairn_options *options = cairn_options_new();
+    struct cairn_consumer *consumer = NULL;
+    int64_t first = write_input();
+    int64_t refused = first + 3;
+
+    cairn_options_set(options, "group_id", "refusing");
+    cairn_options_set(options, "auto_commit", "false");
+    expect("open", cairn_consumer_open(client, options, &consumer, &error), CAIRN_OK);
+    cairn_options_free(options);
+    expect("assign", cairn_consumer_assign(consumer, topic, 0, first, &error), CAIRN_OK);
+    for (int failures = 0; failures < 3;) {
+        failures += cairn_producer_transform(producer, consumer, WAIT_MS, refuse_offset, &refused, &error) != CAIRN_OK;
+    }
+    expect("the commit", committed(consumer) == refused ? CAIRN_OK : CAIRN_ERR_INVALID, CAIRN_OK);
+    expect("close", cairn_producer_close(producer, WAIT_MS), CAIRN_OK);
+    cairn_consumer_close(consumer);
+}
+
 int main(int argc, char **argv)
 {
     if (argc != 3) {
@@ -229,6 +256,7 @@ int main(int argc, char **argv)
     failures();
     read_back();
     input_comes_again();
+    records_before_a_failing_one_are_committed();
     cairn_client_close(client);
     printf("all as it should be\n");
     return 0;

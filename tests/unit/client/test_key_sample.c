@@ -66,12 +66,25 @@ static void without_evidence_the_hash_is_murmur2(void **state)
     assert_int_equal(key_hash_choose(KEY_HASHES_ALL), ONCE_MURMUR2);
 }
 
+static void a_few_keys_from_before_an_increase_keep_the_default(void **state)
+{
+    for (uint32_t before = 1; before <= 3; before++) {
+        for (unsigned keys = 1; keys <= 40; keys++) {
+            struct key_sample sample = {0};
+
+            add_keys(&sample, keys, ONCE_MURMUR2, before);
+            assert_int_equal(key_hash_choose(key_sample_fits(&sample, before + 1)), ONCE_MURMUR2);
+        }
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(each_hash_is_found_for_any_count),
         cmocka_unit_test(the_hash_is_found_after_several_increases),
         cmocka_unit_test(a_stray_is_ignored_but_two_kinds_of_producers_are_not),
+        cmocka_unit_test(a_few_keys_from_before_an_increase_keep_the_default),
         cmocka_unit_test(without_evidence_the_hash_is_murmur2),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
