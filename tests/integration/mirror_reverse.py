@@ -416,9 +416,10 @@ def erased_timers(primary, standby):
 
 def mirror_reverse_schedules(env):
     """Both clusters go on with the same timers. Pauses, not clocks, decide what is cancelled in time."""
+    config = CONFIG | {"retention.check.interval.ms": 2000}  # a standby delays the configs that it copies for so long
     with (
-        Cluster.started(env.build_dir, nodes=1, config=CONFIG) as one,
-        Cluster.started(env.build_dir, nodes=1, config=CONFIG) as other,
+        Cluster.started(env.build_dir, nodes=1, config=config) as one,
+        Cluster.started(env.build_dir, nodes=1, config=config) as other,
     ):
         east, west = Cairn(one), Cairn(other)
         for side in east, west:
