@@ -108,7 +108,7 @@ static void a_hot_key_in_compressed_batches_is_named_until_it_fades(void **state
         message_free(r);
     }
     assert_non_null(strstr(skew(), "partition 4 of its 6"));
-    assert_non_null(strstr(skew(), "the key \"paid\""));
+    assert_non_null(strstr(skew(), "has one key"));
     door_run(&d, 120000);
     assert_string_equal(skew(), "");
 }
@@ -157,7 +157,7 @@ static void only_readers_see_keys(void **state)
     assert_null(strstr(skew(), "secret"));
     allow(ACL_TOPIC, ACL_READ);
     assert_int_equal(keys_described(), 1);
-    assert_non_null(strstr(skew(), "secret"));
+    assert_null(strstr(skew(), "secret")); /* findings go into reports, which others read */
 }
 
 static void a_new_leader_knows_the_incoming_rate(void **state)
