@@ -99,6 +99,10 @@ def schema_import(env):
         check(get(cluster, "/mode/:.c:") == {"mode": "READONLY"}, "the context's mode")
         check(get(cluster, "/config/loose") == {"compatibilityLevel": "NONE"}, "the config of a subject without version 1")
         check(ask(cluster.nodes[1], "PUT", "/mode/loose", '{"mode": "IMPORT"}')[0] == 422, "HTTP needs force=true")
+        check(ask(cluster.nodes[1], "PUT", "/mode/loose", '{"mode": "READONLY"}')[0] == 200, "a subject is made read-only")
+        check(cairn(cluster, "import", backup).returncode == 0, "the backup is imported again")
+        check(get(cluster, "/mode/loose") == {"mode": "READONLY"}, "the subject keeps its own mode")
+        check(ask(cluster.nodes[1], "GET", "/mode/:.c:user")[0] == 404, "a subject does not keep its context's mode")
 
 
 def schema_numbers(env):

@@ -46,7 +46,7 @@ struct import {
     struct cli *cli;
     json_t *subjects; /* by name: the records of their versions, by number */
     json_t *rules;    /* by key: {"path":..., "value":..., "subject":...} */
-    json_t *opened;   /* the subjects that are in import mode, as keys */
+    json_t *opened;   /* by subject that is in import mode: its earlier {"mode":...}, or null */
     json_t *keys;     /* of the DEK registry, as a list */
     unsigned line;
     size_t n_imported;
@@ -152,6 +152,34 @@ static int read_records(struct import *in, char *all)
     return rv;
 }
 
+/* Puts @subject in import mode until close_subject(). */
+static int open_subject(struct import *in, const char *subject, bool *refused)
+{
+    json_t *before = NULL;
+    int rv = registry_ask(in->cli, "GET", NULL, true, &before, "/mode/%s", subject);
+
+    if (rv == EXIT_OK) {
+        rv =
+            registry_try(in->cli, "PUT", json_pack("{s:s}", "mode", "IMPORT"), refused, "/mode/%s?force=true", subject);
+    }
+    if (rv == EXIT_OK && !*refused) {
+        json_object_set(in->opened, subject, before != NULL ? before : json_null());
+    }
+    json_decref(before);
+    return rv;
+}
+
+/* Restores the subject's own mode, unless that was the import mode, which an interrupted import leaves behind. */
+static int close_subject(struct import *in, const char *subject, json_t *before, bool *refused)
+{
+    const char *mode = json_string_value(json_object_get(before, "mode"));
+
+    if (mode == NULL || strcmp(mode, "IMPORT") == 0) {
+        return registry_try(in->cli, "DELETE", NULL, refused, "/mode/%s", subject);
+    }
+    return registry_try(in->cli, "PUT", json_incref(before), refused, "/mode/%s?force=true", subject);
+}
+
 static int send_schema(struct import *in, const char *subject, const json_t *schema, bool *refused)
 {
     static const char *const members[] = {"schema", "schemaType", "references", "metadata", "ruleSet", "id", "version"};
@@ -159,12 +187,10 @@ static int send_schema(struct import *in, const char *subject, const json_t *sch
     int rv;
 
     if (json_object_get(in->opened, subject) == NULL) {
-        rv =
-            registry_try(in->cli, "PUT", json_pack("{s:s}", "mode", "IMPORT"), refused, "/mode/%s?force=true", subject);
+        rv = open_subject(in, subject, refused);
         if (rv != EXIT_OK || *refused) {
             return rv;
         }
-        json_object_set_new(in->opened, subject, json_true());
     }
     body = json_object();
     for (size_t i = 0; i < sizeof members / sizeof members[0]; i++) {
@@ -245,7 +271,7 @@ static int import_schemas(struct import *in)
     }
     json_object_foreach (in->opened, subject, member) {
         bool refused = false;
-        int ended = registry_try(in->cli, "DELETE", NULL, &refused, "/mode/%s", subject);
+        int ended = close_subject(in, subject, member, &refused);
         rv = rv == EXIT_OK ? ended : rv;
         in->n_refused += refused;
     }
