@@ -52,11 +52,15 @@ def parse(output):
 
 class Session(Cluster):
     def __init__(self, release, build, cairn=None, first_port=None):
-        """With first_port, the nodes have fixed peer addresses, as a recorded data directory needs."""
+        """With cairn, the steps use the release's command at this path instead of the build's.
+
+        With first_port, the nodes have fixed peer addresses, as a recorded data directory needs."""
         super().__init__(build.cairnd, shards=2, config=release.settings("config"))
         self.release, self.cairn = release, cairn or build.cairn
         self.ports = iter(range(first_port + 4, first_port + PORTS) if first_port else free_ports(PORTS))
         self.others, self.servers, self.variables = {}, [], {}
+        self.variables["NEW_NODES"] = "" if build.is_release else "1"
+        self.variables["NEW_CAIRN"] = "" if build.is_release or cairn else "1"
         self.streams_members = {}  # the arguments of do_streams(), by group
         self.lock_holders = []  # the connections that do_lock() leaves open
         self.http_ports = dict(zip(self.nodes, free_ports(len(self.nodes)), strict=True))
