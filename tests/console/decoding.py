@@ -163,7 +163,7 @@ def mirror_and_transaction(s, _):
         source.begin()
         source.run("topic create copied --partitions 1")
         source.write("copied", [record(prefix(register(source, "names", '"string"')) + avro("x"))])
-        s.run("mirror create east --topics copied --from " + source.kafka_bootstrap())
+        s.run("mirror create east --topics copied --no-registry --from " + source.kafka_bootstrap())
         wait_until("it is copied", lambda: s.run("consume copied -F %o", status=None) == "0", 120, 0.5)
         for options in "--schema", "--field id=x":
             s.run("consume copied " + options, says="cairn mirror alter east --registry")

@@ -19,7 +19,7 @@ from wire import Kafka
 LOOKS = [("light", 1280), ("dark", 1280), ("dark", 400), ("light", 400)]
 LISTS = {"": "All partitions are online", "topics": "30 days", "groups": MARKUP, "nodes": "3 of 3 nodes up", "schemas": "payments-value",
          "transactions": "No transactions", "users": "No users", "roles": "No roles", "acls": "No ACLs", "mirrors": "No mirrors",
-         "backup": "No backups", "erasure": "No deadline", "quotas": "No quotas", "configs": "authentication off cluster"}
+         "backup": "No backups", "erasure": "only for purged topics", "quotas": "No quotas", "configs": "authentication off cluster"}
 TABS = {"topics/orders": "ord_2999", "topics/orders/partitions": "orders/5", "topics/orders/groups": "billing",
         "topics/orders/dead": "gateway timeout", "topics/orders/schema": "No schema", "topics/orders/access": "ACLs and roles are not enforced",
         "topics/orders/settings": "retention.ms"}

@@ -85,7 +85,14 @@ GUESSES = {
     "schema register s --dry-run": "? cairn schema check",
 }
 DANGEROUS_OPTION = r"yes|force|purge|prune|permanent|admin|finalize|no-dry-run|(allow|accept|skip|delete|drop)-.*"
-ASK_ONLY_SOMETIMES = {"cluster upgrade", "config alter", "mirror alter", "rebalance apply", "topic alter"}
+ASK_ONLY_SOMETIMES = {
+    "cluster upgrade",
+    "config alter",
+    "mirror alter",
+    "rebalance apply",
+    "restore finish",
+    "topic alter",
+}
 
 
 class Command:

@@ -50,7 +50,7 @@ def start_pods(u):
     for pod in PODS:
         profile = u.home / pod
         profile.write_text(f"client_id = {CLIENT.format(pod)}\n")
-        line = f"cairn consume orders --group pods --follow --timeout 60s --profile {profile} -b {u.address}"
+        line = f"cairn consume orders -g pods --move-offsets --follow --timeout 60s --profile {profile} -b {u.address}"
         u.cluster.checkers.append(subprocess.Popen(line.split(), env=u.environment, stdout=subprocess.DEVNULL))
 
     def both_are_assigned():

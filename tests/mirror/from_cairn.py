@@ -28,6 +28,13 @@ def write(source, codecs):
         source.run("produce --topic orders --key-delimiter : --compression " + codec, stdin=lines)
 
 
+def hide_the_same(source, target):
+    line = "consume --json --topic orders --timeout 2s"
+    wanted = source.attempt(line)[1]
+    copied = target.attempt(line, "plain")[1]
+    return "INCOMPLETE" in wanted and sorted(wanted.splitlines()) == sorted(copied.splitlines())
+
+
 def wait_equal(source, target, *options):
     line = " ".join(("consume --json --topic orders", *options))
     wanted = sorted(source.run(line).splitlines())
@@ -122,7 +129,7 @@ def main(build_dir):
         write(source, CODECS[2:])
         source.run("topic delete-records orders --before-offset 30 --yes")
         wait_equal(source, target, "--uncommitted")
-        wait_equal(source, target)
+        wait_until("both hide the same records", lambda: hide_the_same(source, target), LIMIT_S, 0.2)
         old = target.run("mirror describe old")
         check(WARNING not in old and NOTE not in old, "a topic without holes has a note about them")
         target.run("mirror delete old --delete-topics --yes")
