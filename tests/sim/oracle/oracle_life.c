@@ -346,6 +346,21 @@ bool oracle_converged(struct oracle *o, struct node *const *nodes, unsigned n, c
     return true;
 }
 
+bool oracle_converged_in_turn(struct oracle *o, struct node *const *nodes, unsigned n)
+{
+    bool all = true;
+    char why[200];
+
+    for (struct seen_group *g = o->groups; g != NULL; g = g->hh.next) {
+        g->has_converged = g->has_converged || group_converged(o, g, nodes, n, why, sizeof why);
+        all &= g->has_converged;
+    }
+    for (struct seen_group *g = o->groups; all && g != NULL; g = g->hh.next) {
+        g->has_converged = false;
+    }
+    return all;
+}
+
 static bool group_whole(const struct seen_group *all, struct node *const *nodes, unsigned n, char *why, size_t size)
 {
     for (unsigned i = 0; i < n; i++) {

@@ -6,6 +6,7 @@
 #include <string.h>
 #include <sys/param.h>
 
+#include "node/fsm/metadata/queue_rules.h"
 #include "node/fsm/metadata/metadata_fsm.h"
 #include "node/fsm/partition/retention.h"
 #include "tests/sim/oracle/oracle_history.h"
@@ -208,7 +209,8 @@ static void check_group(struct oracle *o, const struct seen_group *g, const stru
     }
     if (p != NULL) {
         struct metadata_topic_rules rules = metadata_fsm_rules(m, p->topic); /* those of the cluster's version */
-        if (rules.retention_bytes >= 0) {
+        /* Unread retries and open dead letters stay beyond the limit (I19). sim_absence checks that the others go. */
+        if (rules.retention_bytes >= 0 && queue_unfinished_hold(p->topic) == UNFINISHED_EXPIRE) {
             check_size(o, g, &k, &rules);
         }
     }
