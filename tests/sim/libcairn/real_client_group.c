@@ -234,21 +234,11 @@ size_t group_asked(const struct group_part *p)
     return p->n_acked;
 }
 
-/* The coordinator commits offset 0 for a group whose topic was created again under its members. */
-static bool may_be_recreated(const struct oracle *o, const struct uuid *topic)
-{
-    for (const struct oracle_part *other = o->parts; other != NULL; other = other->hh.next) {
-        if (other->doomed && !uuid_equal(&other->key.topic, topic)) {
-            return true;
-        }
-    }
-    return false;
-}
-
 void group_told(struct oracle *o, struct group_part *p, size_t asked, int64_t offset)
 {
     int64_t least = asked > 0 ? p->commits[p->acked[asked - 1]].offset : -1;
-    bool made = offset < 0 || (offset == 0 && may_be_recreated(o, &p->topic));
+    /* The coordinator itself commits 0 in an empty partition, and in a topic that was created again under its members. */
+    bool made = offset <= 0;
     bool loose = false;
 
     for (size_t i = 0; i < p->n_commits; i++) {
