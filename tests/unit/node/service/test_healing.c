@@ -317,6 +317,7 @@ static void a_substitute_stays_one_when_the_cluster_is_upgraded(void **state)
     }
     door_run(&d, 15000);
     assert_int_equal(metadata_fsm_version(metadata()), COPY_FILL_VERSION);
+    assert_true(replicas_on(3) > 0 && metadata_fsm_node(metadata(), substitute)->is_substitute);
     admin = door_connect_admin(&d, 1);
     IDLE_UNTIL(replicas_on(3) == 0 && !any_moves())
     assert_int_equal(replicas_on(substitute), PARTITIONS);

@@ -44,6 +44,27 @@ static void append_replaces_everything_at_and_above_its_first_index(void **state
     fx_free(&fx);
 }
 
+static void a_table_of_contents_has_the_entry_that_replaced_another(void **state)
+{
+    char path[ENV_PATH_MAX];
+    struct fx fx;
+
+    fx_init(&fx, 2);
+    fx_open(&fx);
+    fx_create(&fx, 7, 1, true);
+    fx_append(&fx, 7, 1, 30, 1, 50);
+    fx_append(&fx, 7, 11, 20, 2, 60);
+    for (uint64_t index = 31; index < 331; index += 10) {
+        fx_append(&fx, 7, index, 10, 2, 5000);
+    }
+    fx_settle(&fx);
+    assert_true(fx_toc(&fx, 0, path));
+    fx_reopen(&fx);
+    fx_assert_log(&fx, 7, 1, 330);
+    assert_int_equal(wal_group_term(wal_group_find(fx.wal, 7), 11), 2);
+    fx_free(&fx);
+}
+
 static void hard_state_survives_and_the_newest_one_counts(void **state)
 {
     struct fx fx;
@@ -351,6 +372,7 @@ int main(void)
         cmocka_unit_test(read_stops_at_its_bytes_but_the_first_always_comes),
         cmocka_unit_test(trim_is_kept_and_a_trimmed_log_goes_on),
         cmocka_unit_test(install_starts_a_new_incarnation),
+        cmocka_unit_test(a_table_of_contents_has_the_entry_that_replaced_another),
         cmocka_unit_test(a_tombstone_keeps_no_tables),
         cmocka_unit_test(tombstone_refuses_the_id_until_it_is_forgotten),
         cmocka_unit_test(close_is_orderly_and_loses_nothing),
