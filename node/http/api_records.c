@@ -159,12 +159,16 @@ static void produce(struct api_call *c, const struct metadata_topic *t, uint8_t 
 
 static void produce_like_sample(struct api_call *c)
 {
-    const struct metadata_topic *t = api_find_topic(c, ((Cairn__Native__NewRecord *)c->request)->topic);
+    const Cairn__Native__NewRecord *m = c->request;
+    const struct metadata_topic *t = api_find_topic(c, m->topic);
 
     if (t == NULL) {
         return;
     }
     unsigned fits = key_sample_fits(c->sample, t->n_partitions);
+    if (fits == 0 && key_sample_is_unrelated(c->sample, m->key.data, m->key.len)) {
+        fits = KEY_HASHES_ALL;
+    }
     if (fits == 0) {
         api_fail(c, ERR_INVALID,
                  "no known hash gives the topic's newest keys their partitions, so this record could be separated from "

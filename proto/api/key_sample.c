@@ -4,6 +4,7 @@
 #include <string.h>
 
 #define KEYS_ENOUGH 20
+#define KEYS_FEW 10
 #define STEPS_MAX 5
 #define KEY_MAX_BYTES 1024 /* the search cuts longer keys, so they are left out */
 #define FILTERED_STEP_RECORDS 1000
@@ -12,23 +13,35 @@
 
 const char *const key_hash_names[ONCE_PARTITIONERS] = {"murmur2", "crc32", "fnv1a"};
 
+/* Sets the hashes of @placed. */
+static bool has_key(const struct key_sample *s, const void *key, size_t size, struct placed_key *placed)
+{
+    for (uint8_t hash = 0; hash < (uint8_t)ONCE_PARTITIONERS; hash++) {
+        placed->hashes[hash] = once_partitioner_hash(hash, key, size);
+    }
+    for (uint32_t i = 0; i < s->n_keys; i++) {
+        if (memcmp(s->keys[i].hashes, placed->hashes, sizeof placed->hashes) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
 void key_sample_add(struct key_sample *s, uint32_t partition, const void *key, size_t size)
 {
     struct placed_key new = {.partition = partition};
 
     /* librdkafka gives an empty key a random partition. */
-    if (size == 0 || s->n_keys == KEY_SAMPLE_MAX) {
-        return;
+    if (size > 0 && s->n_keys < KEY_SAMPLE_MAX && !has_key(s, key, size, &new)) {
+        s->keys[s->n_keys++] = new;
     }
-    for (uint8_t hash = 0; hash < (uint8_t)ONCE_PARTITIONERS; hash++) {
-        new.hashes[hash] = once_partitioner_hash(hash, key, size);
-    }
-    for (uint32_t i = 0; i < s->n_keys; i++) {
-        if (memcmp(s->keys[i].hashes, new.hashes, sizeof new.hashes) == 0) {
-            return;
-        }
-    }
-    s->keys[s->n_keys++] = new;
+}
+
+bool key_sample_is_unrelated(const struct key_sample *s, const void *key, size_t size)
+{
+    struct placed_key placed;
+
+    return s->n_keys > 0 && s->n_keys < KEYS_FEW && !has_key(s, key, size, &placed);
 }
 
 /* The first step reads only a few records, which is usually enough. After it, a second search skips the records that

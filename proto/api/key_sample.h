@@ -34,6 +34,9 @@ bool key_sample_take(struct key_sample *s, const Cairn__Native__SearchResponse *
 /* The hashes that explain the sample in a topic with so many @partitions, as bits 1 << enum once_partitioner. All of
  * them fit an empty sample. */
 unsigned key_sample_fits(const struct key_sample *s, uint32_t partitions);
+/* For a sample that no hash fits. A few records may all have been placed by hand, and then a key that is not among them
+ * has nothing to be separated from. */
+bool key_sample_is_unrelated(const struct key_sample *s, const void *key, size_t size);
 /* The most common one of @fits, which is not 0. */
 uint8_t key_hash_choose(unsigned fits);
 

@@ -4,7 +4,6 @@
 #include <string.h>
 
 #include "client/src/admin/admin_answer.h"
-#include "proto/api/key_sample.h"
 #include "proto/native/merge.h"
 
 #define WAYS_ON "Add -X partitioner=murmur2 (or crc32, fnv1a), --partition N, or for a copy --keep-partitions"
@@ -65,20 +64,19 @@ static bool is_write_only(struct cli *cli, const char *topic)
 
 static void compare_with_topic(struct partition_choice *p)
 {
-    struct key_sample sample = {0};
     struct cairn_error error;
 
     /* A user who may only write cannot see the records, and gets the topic's configured hash as programs do. */
     if (is_write_only(p->cli, p->topic)) {
         return;
     }
-    int rv = read_sample(p, &sample, &error);
-    if (rv != 0 && sample.n_keys == 0) {
+    int rv = read_sample(p, &p->sample, &error);
+    if (rv != 0 && p->sample.n_keys == 0) {
         (void)snprintf(p->obstacle, sizeof p->obstacle, "the topic's keys cannot be read to find their hash (%s). %s",
                        error.text, WAYS_ON);
         return;
     }
-    p->fits = key_sample_fits(&sample, p->partitions);
+    p->fits = key_sample_fits(&p->sample, p->partitions);
     if (p->fits == 0) {
         (void)snprintf(
             p->obstacle, sizeof p->obstacle,
@@ -186,7 +184,7 @@ const char *partition_choice_apply(const struct partition_choice *p, const struc
                "--keep-partitions, or -X partitioner=murmur2 (or crc32, fnv1a) to place each key anew";
     }
     if (p->obstacle[0] != '\0') {
-        return p->obstacle;
+        return key_sample_is_unrelated(&p->sample, m->key, m->key_size) ? NULL : p->obstacle;
     }
     /* With the source's hash, equal counts give equal partitions, and its producers can go on in the copy. */
     unsigned common = p->fits & p->source_fits;

@@ -6,13 +6,15 @@
 #include "client/cli/cli.h"
 #include "client/cli/records/lines.h"
 #include "client/cli/records/record_read.h"
+#include "proto/api/key_sample.h"
 
 struct partition_choice {
     struct cli *cli;
     const char *topic;
-    uint32_t partitions;                        /* of the topic; 0: it is left to the producer */
-    const char *hash;                           /* the producer's option "partitioner"; NULL: its default */
-    bool is_configured;                         /* the topic's configs say which hash it has */
+    uint32_t partitions; /* of the topic; 0: it is left to the producer */
+    const char *hash;    /* the producer's option "partitioner"; NULL: its default */
+    bool is_configured;  /* the topic's configs say which hash it has */
+    struct key_sample sample;
     unsigned fits;                              /* the hashes that explain its keyed records: see key_sample_fits() */
     char obstacle[CAIRN_ERROR_TEXT_SIZE + 200]; /* why no key can be placed; "": there is none */
     /* The topic that the present input was read from. */

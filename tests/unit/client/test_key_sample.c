@@ -78,6 +78,17 @@ static void a_few_keys_from_before_an_increase_keep_the_default(void **state)
     }
 }
 
+static void a_few_keys_that_were_placed_by_hand_stop_only_themselves(void **state)
+{
+    struct key_sample sample = {0};
+
+    key_sample_add(&sample, 1, "probe", 5);
+    assert_true(key_sample_is_unrelated(&sample, "other", 5));
+    assert_false(key_sample_is_unrelated(&sample, "probe", 5));
+    add_keys(&sample, 30, ONCE_CRC32, 6);
+    assert_false(key_sample_is_unrelated(&sample, "other", 5));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -85,6 +96,7 @@ int main(void)
         cmocka_unit_test(the_hash_is_found_after_several_increases),
         cmocka_unit_test(a_stray_is_ignored_but_two_kinds_of_producers_are_not),
         cmocka_unit_test(a_few_keys_from_before_an_increase_keep_the_default),
+        cmocka_unit_test(a_few_keys_that_were_placed_by_hand_stop_only_themselves),
         cmocka_unit_test(without_evidence_the_hash_is_murmur2),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
