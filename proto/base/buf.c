@@ -273,14 +273,30 @@ static struct buf *buf_map(size_t capacity, uint32_t size_class)
     return first;
 }
 
+/* As many as buf_map() makes, so that the pool's figures, and with them a simulation, are the same in every build. */
+static struct buf *buf_malloc_list(size_t capacity, uint32_t size_class)
+{
+    struct buf *first = NULL;
+
+    for (size_t at = 0; at < MAX(capacity, HUGE_PAGE_BYTES); at += capacity) {
+        struct buf *buf = buf_malloc(capacity, size_class, BUF_DIRECT_ALIGN);
+        if (buf == NULL) {
+            break;
+        }
+        buf->next = first;
+        first = buf;
+    }
+    return first;
+}
+
 /* A list of one or more new buffers. The others are kept, so a huge page is cut only if the pool may keep them. */
 static struct buf *buf_make(struct buf_pool *pool, size_t capacity, uint32_t size_class, bool direct)
 {
     bool whole = capacity % HUGE_PAGE_BYTES == 0;
     bool cut = pool != NULL && size_class != CLASS_NONE && keep_limit(pool) >= 2 * HUGE_PAGE_BYTES;
 
-    if (MAPS_BUFFERS && direct && capacity >= MAPPED_MIN_BYTES && (whole || cut)) {
-        return buf_map(capacity, size_class);
+    if (direct && capacity >= MAPPED_MIN_BYTES && (whole || cut)) {
+        return MAPS_BUFFERS ? buf_map(capacity, size_class) : buf_malloc_list(capacity, size_class);
     }
     return buf_malloc(capacity, size_class, direct ? BUF_DIRECT_ALIGN : 1);
 }

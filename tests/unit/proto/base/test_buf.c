@@ -277,7 +277,7 @@ static void the_rest_of_a_huge_page_is_kept_until_it_is_trimmed(void **state)
     struct buf_pool *pool = buf_pool_new(8 * MIB);
     struct buf *buf = buf_new_direct(pool, MIB / 4);
 
-    assert_int_equal(trim_all(pool), buf->mapped ? 2 * MIB - MIB / 4 : 0); /* AddressSanitizer gets no mappings */
+    assert_int_equal(trim_all(pool), 2 * MIB - MIB / 4);
     memset(buf->data, 1, buf->capacity);
     buf_release(buf);
     assert_ptr_equal(buf_new_direct(pool, MIB / 4), buf);
