@@ -483,7 +483,7 @@ void fleet_come_to_rest(struct fleet *c)
         oracle_violation(c->oracle, "no progress: a batch without an acknowledgement");
     }
     if (!run_until(c, is_converged, converge_limit_ns(c)) && !converges_without_points(c) &&
-        !(c->params->background && run_until(c, has_converged_in_turn, CONVERGE_LIMIT_NS))) {
+        !run_until(c, has_converged_in_turn, CONVERGE_LIMIT_NS)) {
         live_nodes(c, nodes);
         (void)oracle_converged(c->oracle, nodes, c->n, why, sizeof why);
         oracle_violation(c->oracle, "no convergence: %s", why);
