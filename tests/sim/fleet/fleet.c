@@ -272,13 +272,13 @@ static bool is_converged(struct fleet *c)
 }
 
 /* Jobs that read offsets, such as those of mirrors and of retry topics, commit barriers in the metadata and the
- * coordinators all the time. So these groups may never all rest at the same moment. */
-static bool has_converged_in_turn(struct fleet *c)
+ * coordinators all the time, and a follower may learn of one commit only with the next entry. */
+static bool has_converged_up_to_barriers(struct fleet *c)
 {
     struct node *nodes[ORACLE_NODES_MAX];
 
     live_nodes(c, nodes);
-    return oracle_converged_in_turn(c->oracle, nodes, c->n);
+    return oracle_converged_up_to_barriers(c->oracle, nodes, c->n);
 }
 
 static uint64_t newest_point(const struct fleet *c)
@@ -482,8 +482,9 @@ void fleet_come_to_rest(struct fleet *c)
         describe_clients(c);
         oracle_violation(c->oracle, "no progress: a batch without an acknowledgement");
     }
+    oracle_note_commits(c->oracle);
     if (!run_until(c, is_converged, converge_limit_ns(c)) && !converges_without_points(c) &&
-        !run_until(c, has_converged_in_turn, CONVERGE_LIMIT_NS)) {
+        !run_until(c, has_converged_up_to_barriers, CONVERGE_LIMIT_NS)) {
         live_nodes(c, nodes);
         (void)oracle_converged(c->oracle, nodes, c->n, why, sizeof why);
         oracle_violation(c->oracle, "no convergence: %s", why);

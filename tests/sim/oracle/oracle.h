@@ -254,8 +254,9 @@ void oracle_check_orphans(struct oracle *o, unsigned i, struct cluster *cluster)
 /* True if every replica of every group that is not deleted has applied everything that is committed anywhere, and
  * all are in the same state. @n nodes; NULL: a node that is gone for good. If false, gives the first reason. */
 bool oracle_converged(struct oracle *o, struct node *const *nodes, unsigned n, char *why, size_t size);
-/* The same, but each group may have been so at another call. */
-bool oracle_converged_in_turn(struct oracle *o, struct node *const *nodes, unsigned n);
+/* The same, except for the last barriers, if they were committed after oracle_note_commits(). */
+bool oracle_converged_up_to_barriers(struct oracle *o, struct node *const *nodes, unsigned n);
+void oracle_note_commits(struct oracle *o);
 
 /* No simulated client announces the deletion of topics, so the metadata says which groups may be gone. */
 void oracle_expect_scripts(struct oracle *o);

@@ -79,11 +79,11 @@ struct seen_state {
 
 /* A Raft group, as all its replicas together have shown it. */
 struct seen_group {
-    bool has_converged; /* see oracle_converged_in_turn() */
     uint64_t id;
     struct seen_entry *entries;
     uint64_t skipped;            /* indexes before its first entry: 0, unless the cluster is old (fleet_age.c) */
     struct committed *committed; /* committed_at() */
+    uint64_t noted_commit;       /* by oracle_note_commits() */
     uint64_t n_committed;        /* the highest index */
     uint64_t capacity;
     struct leadership *leaders;

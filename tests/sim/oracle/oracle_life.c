@@ -288,8 +288,9 @@ void oracle_node_ended(struct oracle *o, unsigned i, struct cluster *cluster)
 
 /* ---- convergence ----------------------------------------------------------------------------------------------------- */
 
-static bool group_converged(struct oracle *o, struct seen_group *all, struct node *const *nodes, unsigned n, char *why,
-                            size_t size)
+/* If entries were committed after @since, it is enough to have applied those up to there. */
+static bool group_converged(struct oracle *o, struct seen_group *all, uint64_t since, struct node *const *nodes,
+                            unsigned n, char *why, size_t size)
 {
     unsigned replicas = 0;
     unsigned leaders = 0;
@@ -311,7 +312,7 @@ static bool group_converged(struct oracle *o, struct seen_group *all, struct nod
         }
         replicas++;
         leaders += g->ready;
-        if (g->state != GROUP_OPEN || g->applied != all->n_committed || core_last(g->core) != all->n_committed) {
+        if (g->state != GROUP_OPEN || g->applied < since || (since == all->n_committed && core_last(g->core) != since)) {
             snprintf(why, size, "group %" PRIu64 " on node %u: state %d, applied %" PRIu64 ", log's end %" PRIu64
                      ", committed %" PRIu64, all->id, i + 1, g->state, g->applied,
                      g->core == NULL ? 0 : core_last(g->core), all->n_committed);
@@ -339,26 +340,35 @@ bool oracle_converged(struct oracle *o, struct node *const *nodes, unsigned n, c
 
     HASH_ITER(hh, o->groups, g, next)
     {
-        if (!group_converged(o, g, nodes, n, why, size)) {
+        if (!group_converged(o, g, g->n_committed, nodes, n, why, size)) {
             return false;
         }
     }
     return true;
 }
 
-bool oracle_converged_in_turn(struct oracle *o, struct node *const *nodes, unsigned n)
+void oracle_note_commits(struct oracle *o)
 {
-    bool all = true;
+    for (struct seen_group *g = o->groups; g != NULL; g = g->hh.next) {
+        g->noted_commit = g->n_committed;
+    }
+}
+
+bool oracle_converged_up_to_barriers(struct oracle *o, struct node *const *nodes, unsigned n)
+{
     char why[200];
 
     for (struct seen_group *g = o->groups; g != NULL; g = g->hh.next) {
-        g->has_converged = g->has_converged || group_converged(o, g, nodes, n, why, sizeof why);
-        all &= g->has_converged;
+        uint64_t since = g->n_committed;
+
+        while (since > g->noted_commit && committed_at(g, since)->entry->kind == ENTRY_BARRIER) {
+            since--;
+        }
+        if (!group_converged(o, g, since, nodes, n, why, sizeof why)) {
+            return false;
+        }
     }
-    for (struct seen_group *g = o->groups; all && g != NULL; g = g->hh.next) {
-        g->has_converged = false;
-    }
-    return all;
+    return true;
 }
 
 static bool group_whole(const struct seen_group *all, struct node *const *nodes, unsigned n, char *why, size_t size)
