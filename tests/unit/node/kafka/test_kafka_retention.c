@@ -126,8 +126,8 @@ static void a_clock_that_jumps_deletes_nothing_for_a_day(void **state)
     assert_int_equal(log_start(), 0);
     door_run(&d, 3 * HOUR_MS);
     assert_int_equal(log_start(), 1);
-    produce_one(0, 100, now_ms());
-    sim_node_set_clock(d.nodes[0].machine, 30ll * 24 * HOUR_MS, 0);
+    produce_one(0, 100, now_ms()); /* it arrives at the time of the earlier jump, as entries never go back in time */
+    sim_node_set_clock(d.nodes[0].machine, 60ll * 24 * HOUR_MS, 0);
     door_run(&d, 25 * HOUR_MS);
     assert_int_equal(log_start(), 2); /* nobody has corrected it, so it is right */
 }
