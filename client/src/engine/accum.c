@@ -3,9 +3,13 @@
 #include <assert.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include "client/src/engine/outcomes.h"
 #include "proto/record/partitioner.h"
+
+#define CACHE_LINE_BYTES 64
+#define PREFETCH_BYTES 256
 
 void accum_init(struct accum *a, struct producer_host *host, struct buf_pool *pool, const struct accum_config *config,
                 uint64_t seed)
@@ -313,17 +317,28 @@ static bool accum_grow(struct accum *a, struct batch *b, size_t need)
     return true;
 }
 
+/* Releasing the mutex waits for all stores, so a cache miss while a record is copied cannot overlap with other work.
+ * This was a third of a producer's time with small records in many partitions. */
+static inline void prefetch_next(const struct batch *b)
+{
+    size_t end = MIN(b->builder.position + PREFETCH_BYTES, b->builder.capacity);
+
+    for (size_t at = b->builder.position; at < end; at += CACHE_LINE_BYTES) {
+        __builtin_prefetch(b->builder.data + at, 1);
+    }
+    __builtin_prefetch((const void *)(b->tags + b->builder.count), 1);
+}
+
 static inline int accum_copy(struct batch *b, const struct accum_record *r)
 {
-    int rv = batch_reserve_tag(b);
+    int rv = batch_label_next(b, r->tag, r->owner);
 
     if (rv == 0) {
         rv = record_builder_append(&b->builder, r->key, r->key_length, r->value, r->value_length, r->headers,
                                    r->header_count, r->timestamp_ms);
     }
     if (rv == 0) {
-        b->tags[b->builder.count - 1] = r->tag;
-        b->owners[b->builder.count - 1] = r->owner;
+        prefetch_next(b);
     }
     return rv;
 }
@@ -446,7 +461,7 @@ bool accum_flushed_for(const struct accum *a, uint64_t number, uint64_t owner)
             break;
         }
         for (int32_t i = 0; i < b->builder.count; i++) {
-            if (owner == OWNER_ANY || b->owners[i] == OWNER_ANY || b->owners[i] == owner) {
+            if (owner == OWNER_ANY || batch_owner(b, i) == OWNER_ANY || batch_owner(b, i) == owner) {
                 return false;
             }
         }

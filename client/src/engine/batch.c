@@ -9,7 +9,6 @@
 bool batch_renew(struct batch *b, struct buf_pool *pool, size_t capacity)
 {
     void **tags = b->tags;
-    uint64_t *owners = b->owners;
     uint32_t tags_capacity = b->tags_capacity;
     struct buf *memory = buf_new(pool, capacity);
 
@@ -18,7 +17,6 @@ bool batch_renew(struct batch *b, struct buf_pool *pool, size_t capacity)
     }
     memset(b, 0, sizeof *b);
     b->tags = tags;
-    b->owners = owners;
     b->tags_capacity = tags_capacity;
     b->memory = memory;
     b->base_offset = -1;
@@ -45,13 +43,14 @@ void batch_drop_memory(struct batch *b)
     b->memory = NULL;
     free(b->text);
     b->text = NULL;
+    free(b->owners);
+    b->owners = NULL;
 }
 
 void batch_free(struct batch *b)
 {
     batch_drop_memory(b);
     free(b->tags);
-    free(b->owners);
     free(b);
 }
 
@@ -70,26 +69,56 @@ int batch_grow(struct batch *b, struct buf_pool *pool, size_t capacity)
     return 0;
 }
 
-int batch_reserve_tag(struct batch *b)
+[[gnu::noinline]] static int grow_labels(struct batch *b)
 {
-    uint32_t capacity;
-    void **tags;
+    uint32_t capacity = b->tags_capacity > 0 ? b->tags_capacity * 2 : BATCH_TAGS_MIN;
+    void **tags = realloc(b->tags, capacity * sizeof *tags);
 
-    if ((uint32_t)b->builder.count < b->tags_capacity) {
-        return 0;
-    }
-    capacity = b->tags_capacity > 0 ? b->tags_capacity * 2 : BATCH_TAGS_MIN;
-    tags = realloc(b->tags, capacity * sizeof *tags);
     if (tags == NULL) {
         return ERR_NOMEM;
     }
     b->tags = tags;
-    uint64_t *owners = realloc(b->owners, capacity * sizeof *owners);
-    if (owners == NULL) {
+    if (b->owners != NULL) {
+        uint64_t *owners = realloc(b->owners, capacity * sizeof *owners);
+        if (owners == NULL) {
+            return ERR_NOMEM;
+        }
+        b->owners = owners;
+    }
+    b->tags_capacity = capacity;
+    return 0;
+}
+
+/* Most batches have one owner, and an array would cost each of their records a cache miss. */
+[[gnu::noinline]] static int list_owners(struct batch *b)
+{
+    b->owners = malloc(b->tags_capacity * sizeof *b->owners);
+    if (b->owners == NULL) {
         return ERR_NOMEM;
     }
-    b->owners = owners;
-    b->tags_capacity = capacity;
+    for (int32_t i = 0; i < b->builder.count; i++) {
+        b->owners[i] = b->owner;
+    }
+    return 0;
+}
+
+int batch_label_next(struct batch *b, void *tag, uint64_t owner)
+{
+    uint32_t next = (uint32_t)b->builder.count;
+
+    if (next == b->tags_capacity && grow_labels(b) != 0) {
+        return ERR_NOMEM;
+    }
+    if (next == 0) {
+        b->owner = owner;
+    }
+    if (owner != b->owner && b->owners == NULL && list_owners(b) != 0) {
+        return ERR_NOMEM;
+    }
+    if (b->owners != NULL) {
+        b->owners[next] = owner;
+    }
+    b->tags[next] = tag;
     return 0;
 }
 

@@ -26,7 +26,8 @@ struct batch {
     struct buf *memory;
     struct record_builder builder;
     void **tags; /* one for each record; this memory stays with the struct when the batch is reused */
-    uint64_t *owners;  /* likewise; see outcomes.h */
+    uint64_t owner;   /* of all records (outcomes.h), unless ... */
+    uint64_t *owners; /* ... this is not NULL: then it has one for each */
     uint32_t tags_capacity;
     uint64_t number;     /* in order of creation */
     uint64_t created_ns; /* by its first record */
@@ -61,8 +62,13 @@ bool batch_renew(struct batch *b, struct buf_pool *pool, size_t capacity);
 void batch_drop_memory(struct batch *b);
 /* Moves the records to a larger piece of memory, of @capacity bytes. Errors: ERR_NOMEM. */
 int batch_grow(struct batch *b, struct buf_pool *pool, size_t capacity) MUST_USE;
-/* Makes room for the next record's tag and owner. Errors: ERR_NOMEM. */
-int batch_reserve_tag(struct batch *b) MUST_USE;
+/* Sets the tag and the owner of the record that is appended next. Errors: ERR_NOMEM. */
+int batch_label_next(struct batch *b, void *tag, uint64_t owner) MUST_USE;
+
+static inline uint64_t batch_owner(const struct batch *b, int32_t record)
+{
+    return b->owners != NULL ? b->owners[record] : b->owner;
+}
 
 /* Finishes the batch: compresses it, and writes producer id, epoch and sequence number. If it was finished before,
  * it gets new ones; then no request may still use it. Errors: ERR_NOMEM. */

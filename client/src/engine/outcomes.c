@@ -76,9 +76,10 @@ static void keep_failure(struct outcomes *o, uint64_t owner, const struct batch 
 
 static void confirm(struct outcomes *o, const struct batch *b, int32_t record)
 {
+    uint64_t owner = batch_owner(b, record);
     struct confirmation *c;
 
-    HASH_FIND(hh, o->waiting, &b->owners[record], sizeof c->owner, c);
+    HASH_FIND(hh, o->waiting, &owner, sizeof owner, c);
     if (c == NULL) {
         return;
     }
@@ -97,10 +98,10 @@ void outcomes_note(struct outcomes *o, const struct batch *b)
         return;
     }
     for (int32_t i = 0; i < b->builder.count; i++) {
-        if ((b->owners[i] & CONFIRMATION_BIT) != 0) {
+        if ((batch_owner(b, i) & CONFIRMATION_BIT) != 0) {
             confirm(o, b, i);
         } else if (b->status != 0) {
-            keep_failure(o, MUTANT(FLUSH_ANSWERS_FOR_OTHERS) ? OWNER_ANY : b->owners[i], b);
+            keep_failure(o, MUTANT(FLUSH_ANSWERS_FOR_OTHERS) ? OWNER_ANY : batch_owner(b, i), b);
         }
     }
 }

@@ -32,11 +32,9 @@ static int piece_append(struct batch *piece, struct buf_pool *pool, const struct
     if (need > piece->builder.capacity && batch_grow(piece, pool, need + piece->builder.position) != 0) {
         return ERR_NOMEM;
     }
-    if (batch_reserve_tag(piece) != 0) {
+    if (batch_label_next(piece, from->tags[index], batch_owner(from, index)) != 0) {
         return ERR_NOMEM;
     }
-    piece->tags[piece->builder.count] = from->tags[index];
-    piece->owners[piece->builder.count] = from->owners[index];
     return record_builder_append(&piece->builder, record.key, record.key_length, record.value, record.value_length,
                                  headers, n, record.timestamp);
 }
