@@ -5,14 +5,15 @@
 #include "client/src/client.h"
 #include "client/src/engine/producer.h"
 
+struct waiter; /* of a confirmed send */
+
 struct cairn_producer {
     struct producer_host host;
     struct cairn_client *client;
     struct producer *engine;
     struct producer_config config;
     /* Gets each valid message as a record. A worker replaces producer_send_record(), to keep a copy. */
-    int (*send_record)(struct cairn_producer *p, const struct cairn_message *m, const struct accum_record *r,
-                       struct cairn_error *error);
+    int (*send_record)(struct cairn_producer *p, const struct accum_record *r, struct cairn_error *error);
     uint32_t max_block_ms;
     uint32_t field_max_bytes; /* of a key, a value or a header */
     bool keeps_zero_timestamps;
@@ -29,6 +30,7 @@ struct cairn_producer {
     int ready_fd;           /* readable while @ready; -1: the program has not asked for it */
     int rv;          /* result of producer_new or producer_close, which run on the loop thread */
     bool is_begun;   /* the program has begun a transaction, and has not committed or aborted it */
+    bool begin_has_failed; /* the program may have taken input for it all the same, so an abort rewinds */
     uint64_t sent_before; /* records before that transaction */
     uint64_t aborted_ns;  /* when the program last aborted one; 0: never */
     bool ending;     /* a thread begins or ends a transaction, or sends offsets with it */
@@ -37,12 +39,31 @@ struct cairn_producer {
     struct failure_report *failure_report; /* in the current transaction; NULL: none */
 };
 
-/* Copies @r, which was made of @m, into the buffer. Errors: those of cairn_producer_send. */
-int producer_send_record(struct cairn_producer *p, const struct cairn_message *m, const struct accum_record *r,
-                         struct cairn_error *error);
-
 /* Waits for a change until @deadline_ns. Locked. Returns false if the time is up. */
 bool producer_wait(struct cairn_producer *p, uint64_t deadline_ns);
+
+/* producer_message.c */
+
+/* @due: the value of the header deliver_at; NULL: the record is not scheduled. @waiter: NULL unless the send is
+ * confirmed. Errors: those of cairn_producer_send. */
+int producer_send_message(struct cairn_producer *p, const struct cairn_message *m, const char *due,
+                          struct waiter *waiter, struct cairn_error *error);
+/* A send has failed with @rv, which is returned. A transaction must not be committed without the record, unless the
+ * error only asks the program to send it again. */
+int producer_send_failed(struct cairn_producer *p, int rv);
+/* The owner of the calling thread's records (outcomes.h). */
+uint64_t producer_thread_owner(void);
+
+/* producer_append.c and producer_confirm.c. Errors: those of cairn_producer_send. */
+
+/* Copies @r into the buffer, and waits up to @block_ms for room. Locked. If *wake, the engine needs a turn. */
+int producer_append(struct cairn_producer *p, const struct accum_record *r, uint32_t block_ms, bool *wake,
+                    struct cairn_error *error);
+/* The same for a caller without the mutex, with max_block_ms. */
+int producer_send_record(struct cairn_producer *p, const struct accum_record *r, struct cairn_error *error);
+/* Also waits for the record's result. */
+int producer_confirm_record(struct cairn_producer *p, struct accum_record *r, struct waiter *w,
+                            struct cairn_error *error);
 
 /* producer_dispatch.c. The caller holds the mutex, which is released during callbacks. */
 

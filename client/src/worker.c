@@ -214,11 +214,10 @@ static void results_delivered(void *queue, const struct cairn_delivery *delivery
     unlock_and_notify(q);
 }
 
-/* The message's tag is its job. */
-static int send_result(struct cairn_producer *p, const struct cairn_message *m, const struct accum_record *r,
-                       struct cairn_error *error)
+/* The record's tag is its job. */
+static int send_result(struct cairn_producer *p, const struct accum_record *r, struct cairn_error *error)
 {
-    struct cairn_queue *q = queue_of(m->tag);
+    struct cairn_queue *q = queue_of(r->tag);
     struct accum_record tagged = *r;
     struct job_result *result = job_result_new(r);
     bool must_send = false;
@@ -227,14 +226,14 @@ static int send_result(struct cairn_producer *p, const struct cairn_message *m, 
     if (result != NULL) {
         uv_mutex_lock(&q->mutex);
         engine_queue_set_time(&q->engine, driver_now_ns());
-        rv = engine_queue_result_add(m->tag, result, &must_send);
+        rv = engine_queue_result_add(r->tag, result, &must_send);
         uv_mutex_unlock(&q->mutex);
     }
     if (rv != 0) {
-        return error_set(error, rv, "send to %.100s: %s", m->topic, err_text(rv));
+        return error_set(error, rv, "send to %.100s: %s", r->topic, err_text(rv));
     }
     tagged.tag = result;
-    rv = must_send ? producer_send_record(p, m, &tagged, error) : 0;
+    rv = must_send ? producer_send_record(p, &tagged, error) : 0;
     if (rv != 0) {
         uv_mutex_lock(&q->mutex);
         rv = engine_queue_result_not_sent(result, rv);
