@@ -5,7 +5,6 @@
 #include <unistd.h>
 
 #include "client/src/consumer.h"
-#include "proto/base/mutant.h"
 
 #define LEAVE_WAIT_MS 3000 /* for the last commits, and then for the coordinator's answer */
 
@@ -552,8 +551,7 @@ void consumer_group_leave(struct cairn_consumer *c)
         return;
     }
     uv_mutex_lock(&c->mutex);
-    /* Without done_by=record, nothing says that the program has finished the records of its last poll. */
-    if (c->config.done_by_record || MUTANT(CLOSE_COMMITS_UNFINISHED)) {
+    if (consumer_close_covers_poll(c->engine)) {
         consumer_records_mark(c);
     }
     if (g->state != MEMBERSHIP_IDLE) {

@@ -184,7 +184,7 @@ bool consumer_rewind(struct consumer *c, bool *wake)
         struct consumer_partition *p = list_entry(pos, struct consumer_partition, link);
 
         p->committed_offset = -1; /* the transaction's offset may be in its place, and must be sent again */
-        if (!p->removed && p->rewind_offset >= 0 && p->position > p->rewind_offset) {
+        if (!p->removed && p->rewind_offset >= 0 && p->position > p->rewind_offset && !MUTANT(ABORT_SKIPS_INPUT)) {
             consumer_seek(c, p, p->rewind_offset, wake);
             has_moved = true;
         }
@@ -246,6 +246,11 @@ void consumer_processed(struct consumer_partition *p, int64_t offset)
     p->given_offset = offset > p->given_offset ? offset : p->given_offset;
     offset = low >= 0 && !MUTANT(COMMIT_UNFINISHED) ? low : p->given_offset;
     p->done_offset = offset > p->done_offset ? offset : p->done_offset;
+}
+
+bool consumer_close_covers_poll(const struct consumer *c)
+{
+    return c->config.done_by_record || MUTANT(CLOSE_COMMITS_UNFINISHED);
 }
 
 int consumer_given(struct consumer_partition *p, int64_t offset)

@@ -178,6 +178,9 @@ void consumer_refetch(struct consumer *c, struct consumer_partition *p, int64_t 
 /* The program has processed all records below @offset, so this offset may be committed. With done_by_record: the
  * program got all records below it, and consumer_done() reports which ones it has processed. */
 void consumer_processed(struct consumer_partition *p, int64_t offset);
+/* Whether a close may call consumer_processed() for the last poll. Only with done_by_record: otherwise the program may
+ * close because it could not finish those records. */
+bool consumer_close_covers_poll(const struct consumer *c);
 /* Only with done_by_record. consumer_given: the program gets a record; in order. consumer_done: it has processed the
  * record; in any order. Returns false if the program did not get the record, or has already reported it. Errors:
  * ERR_NOMEM. */

@@ -1,5 +1,6 @@
 /* A program that is a member of a consumer group. It polls, processes, commits (or lets the library do it), stops
- * polling for a while, leaves and returns, and dies. Each member has its own engine, as a process would. */
+ * polling for a while, leaves and returns, and dies. Each member has its own engine, as a process would.
+ * Members are careless: they close with a record that they could not process, or abort a transaction and go on. */
 #include <assert.h>
 #include <inttypes.h>
 #include <stdio.h>
@@ -10,6 +11,7 @@
 #include "client/src/engine/membership.h"
 #include "tests/sim/libcairn/real_client.h"
 #include "tests/sim/libcairn/real_client_group.h"
+#include "tests/sim/libcairn/real_client_transactor.h"
 
 #define TICK_MS 5
 #define MEMBERS_MAX 3
@@ -18,6 +20,7 @@
 #define COMMIT_TIMEOUT_MS 8000
 #define LATE_NS (3 * SIM_S)
 #define LATE_TIMEOUT_MS 2000
+#define ERROR_AFTER_CHUNKS_MAX 20
 #define JOBS_MAX 3 /* with done_by=record: how many chunks the program works on at the same time */
 
 /* An accepted commit, which is sent once more when its generation is over. */
@@ -55,6 +58,10 @@ struct member {
     struct members *all;
     uint64_t number; /* of this life, in the whole run */
     struct consumer *lib;
+    struct transactor *transactor; /* NULL: it commits without transactions */
+    uint64_t chunks;               /* that it has taken */
+    uint64_t error_chunk;          /* it cannot process this one, and closes; 0: that is over */
+    bool is_closing;               /* it leaves when the commit of its close has ended */
     struct chunk *chunk; /* in work */
     struct uuid chunk_topic;
     struct job jobs[JOBS_MAX]; /* with done_by_record */
@@ -353,7 +360,12 @@ static void process(struct member *m)
         if (p == chunk->partition && !p->removed && memcmp(p->topic_id, m->chunk_topic.bytes, sizeof p->topic_id) == 0) {
             client_topic_name(m->all->w, (unsigned)atoi(p->topic + 1), name);
             consumer_processed(p, chunk->end);
-            group_processed(group_part(m->all->ledger, &m->chunk_topic, p->partition), chunk->begin, chunk->end);
+            struct group_part *part = group_part(m->all->ledger, &m->chunk_topic, p->partition);
+            if (m->transactor != NULL) {
+                transactor_add(m->transactor, part, chunk->begin, chunk->end);
+            } else {
+                group_processed(part, chunk->begin, chunk->end);
+            }
             oracle_counts(m->all->w->oracle)->group_processed += (uint64_t)(chunk->end - chunk->begin);
             m->moved = true;
         }
@@ -387,6 +399,7 @@ static void poll(struct member *m)
     }
     if (m->chunk != NULL) {
         memcpy(m->chunk_topic.bytes, m->chunk->partition->topic_id, sizeof m->chunk_topic.bytes);
+        m->chunks++;
         m->work_ns = now + real_draw(env, 0, 20) * SIM_MS;
         if (m->lib->config.done_by_record) {
             begin_job(m);
@@ -434,6 +447,36 @@ static void leave(struct member *m)
     m->back_ns = env_now_ns(m->driver.env) + real_draw(m->driver.env, 1, 4000) * SIM_MS;
 }
 
+/* Right after a poll. The program commits nothing, but with auto_commit the library does. */
+static void close_after_error(struct member *m)
+{
+    oracle_trace(m->all->w->oracle, "group: member %" PRIu64 " closes after an error", m->number);
+    if (m->chunk != NULL && consumer_close_covers_poll(m->lib)) {
+        consumer_processed(m->chunk->partition, m->chunk->end);
+    }
+    drop_chunk(m);
+    commit(m);
+    m->error_chunk = 0;
+    m->is_closing = true;
+}
+
+/* False: the member cannot poll now. */
+static bool ends_are_over(struct member *m)
+{
+    if (m->is_closing) {
+        if (m->commits == 0) {
+            m->is_closing = false;
+            leave(m);
+        }
+        return false;
+    }
+    enum transactor_step step = m->transactor != NULL ? transactor_tick(m->transactor) : TRANSACTOR_WORKS;
+    if (step == TRANSACTOR_ABORTED) {
+        drop_chunk(m);
+    }
+    return step != TRANSACTOR_ENDS;
+}
+
 /* Assignments contain names: the topic may have been deleted and created again meanwhile. */
 static void still_owned(struct member *m)
 {
@@ -454,6 +497,7 @@ static void vanish(struct member *m)
     drop_chunk(m);
     m->vanishing = true;
     consumer_close(m->lib);
+    transactor_free(m->transactor);
     m->vanishing = false;
     m->lib = NULL;
 }
@@ -486,6 +530,9 @@ static void member_tick(struct member *m)
         }
         return;
     }
+    if (!ends_are_over(m)) {
+        return;
+    }
     if (!healed && real_draw(env, 0, 800) == 0) {
         m->away_ns = now + real_draw(env, 100, 6000) * SIM_MS;
     }
@@ -503,9 +550,18 @@ static void member_tick(struct member *m)
         return;
     }
     poll(m);
+    if (!healed && m->error_chunk != 0 && m->chunks == m->error_chunk) {
+        close_after_error(m);
+        return;
+    }
     send_late(m);
-    if (now >= m->commit_ns) {
-        m->commit_ns = now + real_draw(env, 20, 500) * SIM_MS;
+    if (now < m->commit_ns) {
+        return;
+    }
+    m->commit_ns = now + real_draw(env, 20, 500) * SIM_MS;
+    if (m->transactor != NULL) {
+        transactor_end(m->transactor);
+    } else {
         commit(m);
     }
 }
@@ -565,6 +621,11 @@ static void member_open(struct members *all, struct member *m, const char *group
     rv = consumer_new(&m->driver.engine, NULL, &config, &m->lib);
     assert(rv == 0);
     (void)rv;
+    if (m->number % 3 == 1 && !config.done_by_record) {
+        m->transactor = transactor_new(&m->driver, all->w, m->lib, all->ledger, m->number);
+    } else {
+        m->error_chunk = real_draw(all->env, 1, ERROR_AFTER_CHUNKS_MAX);
+    }
     subscribe(m);
 }
 
@@ -596,6 +657,7 @@ static void abandon(void *client)
         drop_chunk(m);
         if (m->lib != NULL) {
             consumer_close(m->lib);
+            transactor_free(m->transactor);
         }
         real_driver_abandon(&m->driver);
     }
@@ -620,7 +682,7 @@ static bool settled(struct member *m)
         part = oracle_part(m->all->w->oracle, &id, p->partition, 0);
         behind |= !oracle_part_doomed(part) && p->position < oracle_known_end(part);
     }
-    return m->back_ns == 0 && g->state == MEMBERSHIP_STABLE && !g->rejoin && g->generation >= 0 && (!behind || m->moved);
+    return m->back_ns == 0 && !m->is_closing && g->state == MEMBERSHIP_STABLE && !g->rejoin && g->generation >= 0 && (!behind || m->moved);
 }
 
 static bool all_settled(const void *client)
