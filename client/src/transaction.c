@@ -65,6 +65,7 @@ int cairn_producer_begin(struct cairn_producer *p, uint32_t timeout_ms, struct c
     do {
         rv = transaction_begin(p->engine);
     } while (rv == ERR_TRANSACTION_BUSY && producer_wait(p, deadline_ns));
+    p->begin_has_failed = rv != 0;
     if (rv == 0) {
         p->is_begun = true;
         p->sent_before = p->engine->accum.records_sent;

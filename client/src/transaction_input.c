@@ -4,7 +4,6 @@
 
 #include "client/src/consumer.h"
 #include "client/src/producer.h"
-#include "proto/base/mutant.h"
 
 /* For the whole process, because a producer and its consumer may have different clients. The mutex is taken after a
  * producer's, and before a consumer's. */
@@ -78,7 +77,7 @@ static void end_input(struct cairn_consumer *c, bool is_committed, bool *wake)
     if (is_committed) {
         failure_reports_apply(c);
         consumer_set_rewind_point(c->engine);
-    } else if (!MUTANT(ABORT_SKIPS_INPUT) && consumer_rewind(c->engine, wake)) {
+    } else if (consumer_rewind(c->engine, wake)) {
         c->records.is_rewound = true;
         c->input.rewound_count = count_taken(c) - c->input.ended_count;
     }
@@ -111,10 +110,11 @@ static bool belongs_to(const struct cairn_consumer *c, const struct cairn_produc
 
 void transaction_input_end(struct cairn_producer *p, bool is_committed)
 {
-    if (!p->is_begun) {
+    if (!p->is_begun && !p->begin_has_failed) {
         return;
     }
     p->is_begun = false;
+    p->begin_has_failed = false;
     if (!is_committed) {
         p->aborted_ns = driver_now_ns();
     }

@@ -24,7 +24,7 @@ int transaction_input_check(const struct cairn_consumer *c, const char *what, st
 /* From now on, @c belongs to @p. False: it was rewound and has not polled since, so its offsets would not match the
  * records that the program has. */
 bool transaction_input_bind(struct cairn_consumer *c, const struct cairn_producer *p);
-/* The transaction of @p has ended. Does nothing if none was begun. */
+/* The transaction of @p has ended. Does nothing unless the program has tried to begin one. */
 void transaction_input_end(struct cairn_producer *p, bool is_committed);
 /* @p is being closed. */
 void transaction_input_release(struct cairn_producer *p);

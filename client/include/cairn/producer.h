@@ -208,9 +208,9 @@ CAIRN_API int cairn_producer_commit(struct cairn_producer *producer, uint32_t ti
  * ends, and it goes back to its last commit or seek. That is the consumer whose offsets this producer has sent or,
  * before any were sent, one with group_id and auto_commit=false that this thread polls.
  *
- * Returns 0 also if none is open. Errors: CAIRN_ERR_TIMEOUT (it will be aborted, but consumers may have to wait for
- * that), CAIRN_ERR_PRODUCER_FENCED (it was aborted already), CAIRN_ERR_TRANSACTION_STATE (the commit was sent already:
- * call cairn_producer_commit again). */
+ * Returns 0 also if none is open; after a failed begin, the input still comes again. Errors: CAIRN_ERR_TIMEOUT (it will
+ * be aborted, but consumers may have to wait for that), CAIRN_ERR_PRODUCER_FENCED (it was aborted already),
+ * CAIRN_ERR_TRANSACTION_STATE (the commit was sent already: call cairn_producer_commit again). */
 CAIRN_API int cairn_producer_abort(struct cairn_producer *producer, uint32_t timeout_ms, struct cairn_error *error);
 
 CAIRN_API void cairn_producer_stats(struct cairn_producer *producer, struct cairn_producer_stats *stats);

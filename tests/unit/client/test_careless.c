@@ -401,6 +401,21 @@ static void after_an_abort_the_input_comes_again(void **state)
     (void)take(f, 7, INPUT_RECORDS);
 }
 
+static void an_abort_after_a_failed_begin_skips_no_input(void **state)
+{
+    struct fixture *f = *state;
+
+    open_consumer(f, "false");
+    (void)take(f, 0, 3);
+    pthread_mutex_lock(&f->server.mutex); /* the coordinator cannot answer */
+    open_producer(f, "transactional_id", "receipts");
+    int rv = cairn_producer_begin(f->producer, 0, NULL);
+    pthread_mutex_unlock(&f->server.mutex);
+    assert_int_equal(rv, CAIRN_ERR_TIMEOUT);
+    assert_int_equal(cairn_producer_abort(f->producer, WAIT_MS, NULL), 0);
+    (void)take(f, 0, INPUT_RECORDS);
+}
+
 static void a_first_abort_in_another_thread_skips_no_input(void **state)
 {
     struct fixture *f = *state;
@@ -441,6 +456,7 @@ int main(void)
         TEST(a_bootstrap_list_of_two_clusters_is_an_error),
         TEST(closing_commits_only_what_a_poll_has_confirmed),
         TEST(after_an_abort_the_input_comes_again),
+        TEST(an_abort_after_a_failed_begin_skips_no_input),
         TEST(a_first_abort_in_another_thread_skips_no_input),
         TEST(a_transaction_is_not_committed_without_a_refused_record),
     };
