@@ -341,6 +341,17 @@ void cairn_job_return(struct cairn_job *job, uint32_t delay_ms)
     end(job, JOB_RETURN, NULL, delay_ms);
 }
 
+void cairn_job_ignore(struct cairn_job *job)
+{
+    struct cairn_queue *q = lock_job(job);
+
+    if (q != NULL) {
+        engine_queue_ignore((struct job *)job);
+        queue_host_notify(q);
+        uv_mutex_unlock(&q->mutex);
+    }
+}
+
 void cairn_job_suspend(struct cairn_job *job, const char *reason)
 {
     struct cairn_queue *q = lock_job(job);

@@ -79,7 +79,7 @@ CAIRN_API int cairn_queue_take(struct cairn_queue *queue, uint32_t timeout_ms, s
 /* Readable while cairn_queue_take should be called. Do not read or close it. */
 CAIRN_API int cairn_queue_fd(struct cairn_queue *queue);
 
-/* Each of these five ends the job, and returns at once. @job and @reason may be NULL; the dead letter gets its first
+/* Each of these six ends the job, and returns at once. @job and @reason may be NULL; the dead letter gets its first
  * 1,024 bytes. */
 CAIRN_API void cairn_job_accept(struct cairn_job *job);
 /* The record comes again after the group's back-off, or after @delay_ms if that is longer. After its last attempt it
@@ -91,6 +91,8 @@ CAIRN_API void cairn_job_reject(struct cairn_job *job, const char *reason);
  * concurrency. Single jobs, of other keys if there are any, probe the service after pauses that double from 1 s to 8 s.
  * Once a later job is accepted, the suspended ones run again, and suspending one of these releases it. */
 CAIRN_API void cairn_job_suspend(struct cairn_job *job, const char *reason);
+/* Accepts a job that needs no work, such as a record for another service. Suspended jobs then keep waiting. */
+CAIRN_API void cairn_job_ignore(struct cairn_job *job);
 /* The record comes again after @delay_ms (at most max_hold_ms), and never uses up an attempt. */
 CAIRN_API void cairn_job_return(struct cairn_job *job, uint32_t delay_ms);
 

@@ -106,7 +106,8 @@ CAIRN_API int cairn_worker_dispatch(struct cairn_worker *worker);
  * against the concurrency, so an outage puts only that many at risk of being repeated, and those of its first 100 ms.
  * An acceptance fails only if the fault is the job's own: an invalid result rejects the job, and a topic that refuses
  * the result (it is missing, forbidden or read-only) releases it once other jobs have written theirs. If waiting jobs
- * fill the concurrency, the worker finds that out with single jobs from further ahead, after pauses that double.
+ * fill the concurrency, the worker finds that out with single jobs from further ahead, after pauses that double. It
+ * looks at most 2,048 records ahead. If all of these fail, later ones wait too, and the worker reports that.
  *
  * After an error, the result is not sent, and the job is not accepted. Errors: those of cairn_producer_send;
  * CAIRN_ERR_INVALID also if the job is from cairn_queue_take. */

@@ -60,6 +60,7 @@ struct job {
     uint32_t outcome; /* the type of its last acknowledgement; JOB_OPEN until the program ends it */
     uint32_t results_refused; /* of @results, those that their topic has refused */
     bool has_written_result;
+    bool is_ignored;    /* accepted with cairn_job_ignore(), which says nothing about the gateway */
     bool found_outage;  /* the program has ended this call with cairn_job_suspend() */
     bool is_second_try; /* it was suspended, and runs again because another job has succeeded */
     bool lock_lost;
@@ -214,6 +215,7 @@ struct job *engine_queue_take(struct engine_queue *q, uint64_t now_ns);
 /* 0: the ends of all jobs since the last call are durable. ERR_TIMEOUT: some have no answer yet. */
 int engine_queue_flushed(struct engine_queue *q);
 void engine_queue_end(struct job *job, uint32_t type, const char *reason, uint32_t delay_ms);
+void engine_queue_ignore(struct job *job);
 void engine_queue_suspend(struct job *job, const char *reason);
 /* Sends the ends of jobs and leaves the group. q->closed says when that is done. */
 void engine_queue_leave(struct engine_queue *q);

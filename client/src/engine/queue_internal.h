@@ -62,9 +62,10 @@ void queue_leader_cancel(struct queue_node *node); /* its calls */
 
 bool queue_is_stalled(const struct engine_queue *q); /* jobs that wait for a gateway or a topic fill the concurrency */
 bool queue_may_probe(const struct engine_queue *q);  /* one job may begin beyond the concurrency */
-uint32_t queue_probe_reach(const struct engine_queue *q); /* how many records to fetch for it */
-void queue_probes_note_wait(struct engine_queue *q);      /* a job has begun to wait */
-void queue_probes_note_success(const struct job *job);    /* it is accepted, and its results are written */
+uint32_t queue_probe_reach(const struct engine_queue *q);       /* how many records to fetch for it */
+bool queue_probes_have_tried_all(const struct engine_queue *q); /* distances, without a success */
+void queue_probes_note_wait(struct engine_queue *q);            /* a job has begun to wait */
+void queue_probes_note_success(const struct job *job);          /* it is accepted, and its results are written */
 void queue_probes_tick(struct engine_queue *q);
 
 /* ---- queue_results.c */

@@ -184,7 +184,7 @@ void queue_job_end_if_written(struct job *job)
         job->outcome = job->instead_of_accept;
     }
     job->queue->totals.outcomes[job->outcome]++;
-    if (job->outcome == JOB_ACCEPT) {
+    if (job->outcome == JOB_ACCEPT && !job->is_ignored) {
         queue_probes_note_success(job);
     }
     if (job->found_outage) {
@@ -212,10 +212,18 @@ void engine_queue_end(struct job *job, uint32_t type, const char *reason, uint32
         queue_results_drop(job, true);
     }
     job->queue->unsettled += job->outcome != JOB_RETURN;
-    job->queue->ended_serial = MAX(job->queue->ended_serial, job->serial);
+    if (!job->is_ignored) {
+        job->queue->ended_serial = MAX(job->queue->ended_serial, job->serial);
+    }
     queue_flow_count_end(job->queue);
     queue_job_enter(job, JOB_WRITING);
     queue_job_end_if_written(job);
+}
+
+void engine_queue_ignore(struct job *job)
+{
+    job->is_ignored = true;
+    engine_queue_end(job, JOB_ACCEPT, NULL, 0);
 }
 
 void engine_queue_suspend(struct job *job, const char *reason)

@@ -5,7 +5,8 @@
  * concurrency instead, the worker is stalled, and begins only one job after each pause: a probe.
  *
  * The next records are often of the same tenant as those that wait. So the worker fetches many for a probe, and begins
- * the newest. The others are returned if it fails, and otherwise follow from the newest to the oldest. */
+ * the newest. The others are returned if it fails, and otherwise follow from the newest to the oldest. A leader
+ * hands out the oldest records, and only so many, so a longer run of failing jobs stops those behind it. */
 #include <sys/param.h>
 
 #include "client/src/engine/queue_internal.h"
@@ -45,6 +46,11 @@ bool queue_may_probe(const struct engine_queue *q)
 uint32_t queue_probe_reach(const struct engine_queue *q)
 {
     return REACH_MAX >> (q->probes.count % REACH_HALVINGS);
+}
+
+bool queue_probes_have_tried_all(const struct engine_queue *q)
+{
+    return q->probes.count > REACH_HALVINGS;
 }
 
 void queue_probes_note_wait(struct engine_queue *q)

@@ -227,7 +227,12 @@ static void await_topic(struct job_result *result, int error, const char *text)
     }
     if (result->is_refused && job->reported_error != error) {
         job->reported_error = error;
-        queue_report(job, error, "it waits until its result can be written: %s", text);
+        if (queue_probes_have_tried_all(q)) {
+            queue_report(job, error, "no job within reach (2,048 records) succeeds, so all later ones wait too: %s",
+                         text);
+        } else {
+            queue_report(job, error, "it waits until its result can be written: %s", text);
+        }
     }
     result->is_refused = true;
 }

@@ -863,6 +863,24 @@ static void a_tenant_without_a_topic_does_not_stop_a_new_worker(void **state)
     pass_a_tenant_without_a_topic(0);
 }
 
+static bool has_reported_waiting_records(void *unused)
+{
+    return strstr(ledger.report.text, "all later ones wait too: send to missing: ") != NULL;
+}
+
+static void a_run_of_failing_jobs_beyond_the_probes_is_reported(void **state)
+{
+    set_config("group.g.share.partition.max.record.locks", "100");
+    create_run_between(0, 100);
+    send_results(3, 10);
+    for (uint32_t offset = 0; offset < RUN; offset++) {
+        ledger.payments[0][offset].is_misrouted = true;
+    }
+    worker_start(&workers[0]);
+    assert_true(door_until(&d, has_reported_waiting_records, NULL, 90000));
+    assert_int_equal(worker_stat(&workers[0], CAIRN_WORKER_ACCEPTED_TOTAL), 0);
+}
+
 static void few_jobs_are_repeated_if_all_move_to_a_missing_topic(void **state)
 {
     unsigned begun = 0;
@@ -1158,6 +1176,22 @@ static void an_outage_uses_no_attempts_and_few_calls(void **state)
     assert_int_equal(ledger.reports, 0);
 }
 
+static void ignored_jobs_do_not_end_an_outage(void **state)
+{
+    set_config("group.g.share.delivery.count.limit", "1");
+    create_backlog(1, 3, 5);
+    for (uint32_t offset = 0; offset < ledger.offsets; offset++) {
+        ledger.payments[0][offset].is_ignored = offset % KEYS % 2 == 1;
+    }
+    ledger.gateway_is_down = true;
+    worker_start(&workers[0]);
+    door_run(&d, 30000);
+    assert_true(worker_stat(&workers[0], CAIRN_WORKER_ACCEPTED_TOTAL) > 0);
+    ledger.gateway_is_down = false;
+    finish_within(20000);
+    assert_int_equal(worker_stat(&workers[0], CAIRN_WORKER_RELEASED_TOTAL), 0);
+}
+
 static void an_outage_ends_although_no_other_key_is_left(void **state)
 {
     set_config("group.g.share.order", "partition");
@@ -1326,6 +1360,7 @@ int main(int argc, char **argv)
         TEST(a_topic_that_refuses_results_fails_only_the_jobs_that_name_it),
         TEST(a_tenant_without_a_topic_does_not_stop_the_others),
         TEST(a_tenant_without_a_topic_does_not_stop_a_new_worker),
+        TEST(a_run_of_failing_jobs_beyond_the_probes_is_reported),
         TEST(few_jobs_are_repeated_if_all_move_to_a_missing_topic),
         TEST(a_worker_that_was_cut_off_writes_no_stale_result),
         TEST(the_result_of_an_overdue_job_is_dropped_when_its_lock_has_ended),
@@ -1344,6 +1379,7 @@ int main(int argc, char **argv)
         TEST(a_pause_uses_no_attempts),
         TEST(a_returned_job_waits_for_its_delay_without_a_slot),
         TEST(an_outage_uses_no_attempts_and_few_calls),
+        TEST(ignored_jobs_do_not_end_an_outage),
         TEST(an_outage_ends_although_no_other_key_is_left),
         TEST(a_worker_that_stops_returns_its_suspended_jobs),
         TEST(a_job_that_the_gateway_always_declines_becomes_a_dead_letter),
