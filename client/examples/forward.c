@@ -15,6 +15,7 @@ struct source {
 static struct cairn_consumer *consumer;
 static const char *from;
 static volatile sig_atomic_t stopping;
+static bool has_failed; /* read after the producer is closed */
 
 static void on_signal(int number)
 {
@@ -28,6 +29,7 @@ static void delivered(void *arg, const struct cairn_delivery *delivery)
     (void)arg;
     if (delivery->code != CAIRN_OK) {
         fprintf(stderr, "copy to %s: %s\n", delivery->topic, delivery->text);
+        has_failed = true;
         stopping = 1; /* a record without a copy is not done: after the next start it is read again */
         cairn_consumer_wakeup(consumer);
     }
@@ -124,5 +126,5 @@ int main(int argc, char **argv)
     signal(SIGTERM, SIG_DFL);
     cairn_consumer_close(consumer);
     cairn_client_close(client);
-    return rv == 0 ? 0 : 1;
+    return rv != 0 || has_failed;
 }

@@ -173,7 +173,7 @@ def dead_letter_that_was_charged_after_all(s):
 def outage_makes_no_dead_letters(s):
     s.kill("gateway-eu")
     payments = [s.pay("away")]
-    s.until(lambda: s.status("adapter-eu").get("outage"), "the adapter has paused")
+    s.until(lambda: s.status("adapter-eu").get("outage"), "the adapter backs off")
     payments.append(s.pay("still-away"))
     s.serve("gateway-eu")
     for payment in payments:

@@ -108,7 +108,7 @@ class Show:
         for name in GATEWAYS:
             gateway, adapter = self.stage.status(f"gateway-{name}"), self.stage.status(f"adapter-{name}")
             state = "AWAY" if not gateway else "HANGS" if gateway["outage"] else f"up, limit {gateway['limit']:.0f}/s"
-            calls = "AWAY" if not adapter else "paused, probes with 1 call" if adapter["outage"] else \
+            calls = "AWAY" if not adapter else "backs off" if adapter["outage"] else \
                 f"{adapter['allowed']} calls allowed, {adapter['running']} running"
             yield f"gateway-{name}: {state:<20} adapter: {calls}"
             if name == "eu":

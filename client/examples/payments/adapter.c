@@ -63,7 +63,9 @@ static void give_up(struct job *job, const char *reason)
 
 static void try_again(struct job *job, const struct reply *reply)
 {
-    if (reply->status == 409 || reply->status == 429 || throttle_in_outage()) {
+    if (reply->status == 0 || reply->status > 501) { /* 502 to 504 come from a proxy in front of the gateway */
+        job_suspend(job, "the gateway does not answer");
+    } else if (reply->status == 409 || reply->status == 429) {
         /* This is not the payment's fault, so it can wait for any time. */
         job_return(job, reply->retry_after_ms > 0 ? reply->retry_after_ms : setting_number("retry-ms"));
     } else if (!job->last) {

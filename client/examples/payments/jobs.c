@@ -24,6 +24,11 @@ int64_t jobs_ready(void)
     return cairn_worker_stat(member, CAIRN_WORKER_WAITING_JOBS);
 }
 
+bool jobs_back_off(void)
+{
+    return cairn_worker_state(member, NULL) == CAIRN_WORKER_BACKING_OFF;
+}
+
 static void job_free(struct job *job)
 {
     event_free(job->event);
@@ -56,6 +61,12 @@ void job_dead(struct job *job, const char *reason)
     job_free(job);
 }
 
+void job_suspend(struct job *job, const char *reason)
+{
+    cairn_job_suspend(job->held, reason);
+    job_free(job);
+}
+
 void job_return(struct job *job, int64_t delay_ms)
 {
     cairn_job_return(job->held, (uint32_t)delay_ms);
@@ -69,7 +80,8 @@ static void add(void *arg, struct cairn_job *held)
     *job = (struct job){.attempt = (int)held->attempt, .last = held->last, .held = held};
     job->event = event_new(held->topic, held->partition, &held->record);
     if (!worker.wants(job->event)) {
-        job_done(job);
+        cairn_job_ignore(held); /* an acceptance would say that the gateway works */
+        job_free(job);
         return;
     }
     if (broken("commit")) { /* the mistake: a crash now loses the record */

@@ -30,6 +30,7 @@ void jobs_start(const struct worker *worker);
 void jobs_allow(bool allowed);
 /* How many jobs it has prefetched. */
 int64_t jobs_ready(void);
+bool jobs_back_off(void);
 
 void job_done(struct job *job);
 /* A written_fn: the job is done when the record with its result is durable. */
@@ -37,6 +38,8 @@ void job_written(void *job, int code);
 /* The cluster tries again later, and not before @delay_ms. After the last attempt, the record is a dead letter. */
 void job_failed(struct job *job, const char *reason, int64_t delay_ms);
 void job_dead(struct job *job, const char *reason);
+/* The gateway is down. That uses up an attempt only if other jobs succeed meanwhile. */
+void job_suspend(struct job *job, const char *reason);
 /* Nothing has failed: the same attempt begins again after @delay_ms. */
 void job_return(struct job *job, int64_t delay_ms);
 

@@ -2,7 +2,6 @@
  * well, and a tenth fewer after a burst of 429s. */
 #include "client/examples/payments/throttle.h"
 
-#include <stdio.h>
 #include <sys/param.h>
 
 #include "client/examples/common/loop.h"
@@ -10,54 +9,17 @@
 #include "client/examples/payments/jobs.h"
 
 #define BURST_REFUSALS 3
-#define CALM_MS 200       /* a smaller number of calls needs about this long to show at the gateway */
-#define OUTAGE_SILENCES 5 /* calls in a row without an answer */
-#define PROBE_EVERY_MS 500
+#define CALM_MS 200 /* a smaller number of calls needs about this long to show at the gateway */
 
 static int allowed = 8, running;
 static int resting;             /* places whose call was refused; they count as running */
 static int successes, refusals; /* since @allowed changed */
 static int raises = 1000;       /* since it was last lowered; at first no limit is in sight */
 static int64_t lowered_us;
-static int silences;
-static bool outage;
 
 static void apply_limit(void)
 {
-    jobs_allow(!outage && running < allowed);
-}
-
-bool throttle_in_outage(void)
-{
-    return outage;
-}
-
-static void probe(void *arg);
-
-static bool is_silence(const struct reply *reply)
-{
-    return reply->status == 0 || reply->status > 501; /* 502 to 504 come from a proxy in front of the gateway */
-}
-
-static void on_probe(void *arg, const struct reply *reply)
-{
-    if (is_silence(reply)) {
-        loop_after(PROBE_EVERY_MS, probe, NULL);
-        return;
-    }
-    say("the gateway is back");
-    outage = false;
-    silences = 0;
-    apply_limit();
-}
-
-/* The probe is a search. A payment could fail for reasons of its own, and would keep all others waiting. */
-static void probe(void *arg)
-{
-    char url[URL_SIZE];
-
-    snprintf(url, sizeof url, "%s/charges?payment_id=probe", setting("url"));
-    http_call(&(struct call){.url = url, .timeout_ms = setting_number("timeout-ms"), .done = on_probe});
+    jobs_allow(running < allowed);
 }
 
 static void on_success(void)
@@ -103,13 +65,6 @@ void throttle_begin(void)
 
 void throttle_end(const struct reply *reply, bool limited)
 {
-    silences = is_silence(reply) ? silences + 1 : 0;
-    if (silences >= OUTAGE_SILENCES && !outage) {
-        say("the gateway is away: pausing");
-        outage = true;
-        apply_limit();
-        loop_after(PROBE_EVERY_MS, probe, NULL);
-    }
     if (reply->status == 429) {
         /* A refusal comes at once. If its place were free at once, the next job would be refused too, and the next. */
         on_refusal();
@@ -126,6 +81,6 @@ void throttle_end(const struct reply *reply, bool limited)
 void throttle_status(struct request *request)
 {
     http_answer(request, 200,
-                json_pack("{sb si si si}", "outage", outage, "allowed", allowed, "running", running, "ready",
+                json_pack("{sb si si si}", "outage", jobs_back_off(), "allowed", allowed, "running", running, "ready",
                           (int)jobs_ready()));
 }
