@@ -2,6 +2,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include "node/fsm/metadata/cluster_config.h"
 #include "node/fsm/metadata/metadata_changes.h"
@@ -15,6 +16,7 @@
 #include "proto/base/arena.h"
 #include "proto/base/crc32c.h"
 #include "proto/native/operate.pb-c.h"
+#include "raft/group/limits.h"
 
 #define ANSWER_MEMORY_BYTES (128u << 20)
 #define TOKEN_SETTINGS_SIZE 640
@@ -281,6 +283,10 @@ static void surveyed(struct service_survey *v)
     response.stale = v->stale;
     response.throttle_bytes_per_s = v->throttle_bytes_per_s;
     response.throttle_spares_repairs = v->throttle_spares_repairs;
+    response.copy_unthrottled_bytes =
+        (uint64_t)cluster_config_number(service_metadata(v->service), CLUSTER_CONFIG_COPY_TAIL);
+    response.copy_uncounted_bytes = MIN(response.copy_unthrottled_bytes, COPY_LEAST_BYTES);
+    response.copies_at_once = v->n_shards * COPIES_AT_ONCE;
     for (uint32_t i = 0; i < v->n_shards; i++) {
         response.log_bytes += v->shards[i].stats.stats.log_bytes;
         response.log_bytes_max += v->shards[i].stats.stats.log_bytes_max;

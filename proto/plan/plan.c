@@ -353,32 +353,78 @@ static json_t *move_json(const Cairn__Native__SurveyResponse *s, const Cairn__Na
                      plan_goal_name(p->reason));
 }
 
-/* Leaders send the copies, so the busiest one decides how long it takes. */
-double plan_seconds(const Cairn__Native__SurveyResponse *s, const struct plan *plan, uint64_t throttle)
+/* The copies that one leader sends. */
+struct sender {
+    uint32_t copies;
+    double counted_bytes;      /* against the throttle */
+    double shortest_end_bytes; /* of the unthrottled ends that count; 0: there is none */
+    double longest_end_bytes;
+};
+
+static void add_copies(struct sender *sender, const Cairn__Native__SurveyResponse *s, uint32_t n, double bytes)
 {
-    double seconds[PLAN_NODES_MAX] = {0};
-    double longest = 0;
+    double end_bytes = MIN(bytes, (double)s->copy_unthrottled_bytes) - (double)s->copy_uncounted_bytes;
+
+    sender->copies += n;
+    sender->counted_bytes += n * MAX(bytes - (double)s->copy_uncounted_bytes, 0);
+    if (n == 0 || end_bytes <= 0) {
+        return;
+    }
+    sender->longest_end_bytes = MAX(sender->longest_end_bytes, end_bytes);
+    if (sender->shortest_end_bytes == 0 || end_bytes < sender->shortest_end_bytes) {
+        sender->shortest_end_bytes = end_bytes;
+    }
+}
+
+static double seconds_for(double bytes, uint64_t rate)
+{
+    return rate != 0 ? bytes / (double)rate : 0;
+}
+
+struct time_range {
+    double min_seconds;
+    double max_seconds;
+};
+
+/* Leaders send the copies, so the busiest one decides how long it takes. The unthrottled end of a copy delays only
+ * later copies. So the ends of the last ones take no time, but it is not known which and how many these will be. */
+static struct time_range time_of(const Cairn__Native__SurveyResponse *s, const struct plan *plan, uint64_t throttle)
+{
+    struct sender senders[PLAN_NODES_MAX] = {0};
+    struct time_range time = {0};
     struct places places;
 
     places_init(&places, plan, s);
     for (uint32_t i = 0; i < plan->n_partitions; i++) {
         const struct plan_partition *p = &plan->partitions[i];
         set128 leader = nodes_of(&places, &s->partitions[i]->leader_node, 1);
-        if (p->nodes == p->had || leader == 0) {
-            continue;
+        if (leader != 0) {
+            add_copies(&senders[set128_first(leader)], s, (uint32_t)set128_count(p->nodes & ~p->had), (double)p->bytes);
         }
-        uint32_t sender = set128_first(leader);
-        uint64_t rate = throttle != 0 ? throttle : s->nodes[sender]->throttle_bytes_per_s;
-        seconds[sender] +=
-            set128_count(p->nodes & ~p->had) * ((rate != 0 ? (double)p->bytes / (double)rate : 0) + 1.0 / MOVES_PER_S);
-        longest = MAX(longest, seconds[sender]);
     }
-    return longest;
+    for (uint32_t i = 0; i < plan->n_nodes; i++) {
+        const struct sender *sender = &senders[i];
+        uint64_t rate = throttle != 0 ? throttle : s->nodes[i]->throttle_bytes_per_s;
+        double fixed_seconds = (double)sender->copies / MOVES_PER_S;
+        double last_copies = MIN(sender->copies, MAX(s->copies_at_once, 1));
+        double min_bytes = MAX(sender->counted_bytes - last_copies * sender->longest_end_bytes, 0);
+        double max_bytes = MAX(sender->counted_bytes - sender->shortest_end_bytes, 0);
+
+        time.min_seconds = MAX(time.min_seconds, fixed_seconds + seconds_for(min_bytes, rate));
+        time.max_seconds = MAX(time.max_seconds, fixed_seconds + seconds_for(max_bytes, rate));
+    }
+    return time;
+}
+
+double plan_seconds(const Cairn__Native__SurveyResponse *s, const struct plan *plan, uint64_t throttle)
+{
+    return time_of(s, plan, throttle).max_seconds;
 }
 
 static json_t *describe(const Cairn__Native__SurveyResponse *s, const struct plan *plan, uint64_t throttle)
 {
     json_int_t copies = 0, bytes = 0, left_out = 0;
+    struct time_range time = time_of(s, plan, throttle);
     json_t *moves = json_array();
     char id[UUID_TEXT_SIZE] = "";
 
@@ -396,8 +442,8 @@ static json_t *describe(const Cairn__Native__SurveyResponse *s, const struct pla
     if (s->cluster_id.len == sizeof(struct uuid)) {
         uuid_format((const void *)s->cluster_id.data, id);
     }
-    return json_pack("{s:s, s:I, s:I, s:I, s:I, s:[], s:[], s:o}", "cluster_id", id, "copies", copies, "bytes", bytes,
-                     "seconds", (json_int_t)plan_seconds(s, plan, throttle) + (copies > 0), "left_out", left_out,
+    return json_pack("{s:s, s:I, s:I, s:I, s:I, s:I, s:[], s:[], s:o}", "cluster_id", id, "copies", copies, "bytes", bytes,
+                     "seconds", (json_int_t)time.max_seconds + (copies > 0), "seconds_min", (json_int_t)time.min_seconds + (copies > 0), "left_out", left_out,
                      "nodes", "racks", "moves", moves);
 }
 

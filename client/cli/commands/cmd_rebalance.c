@@ -291,7 +291,7 @@ const struct command command_rebalance_plan = {
              "\"to\", the \"copies\" and \"bytes\" that it needs, and a \"reason\". Its \"id\" and \"revision\" let "
              "\"rebalance apply\" notice that the partition has changed. You can delete moves, and edit \"to\".\n\n"
              "\"cluster_id\", \"goals\" and \"removed_nodes\" say what the plan was made for, and \"reason\" says why "
-             "it is needed. Its totals are \"copies\", \"bytes\" and \"seconds\". Each item of \"nodes\" and "
+             "it is needed. Its totals are \"copies\", \"bytes\", and \"seconds_min\" to \"seconds\". Each item of \"nodes\" and "
              "\"racks\" has figures for \"before\" and \"after\", and a node's \"fill_percent\" counts its live data. "
              "\"load\" compares the busiest node with the mean, and \"too_hot\" lists the partitions that would "
              "overload any node.\n\n"

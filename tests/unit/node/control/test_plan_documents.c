@@ -452,6 +452,37 @@ static void assert_warning(struct plan_params params, const char *text)
     assert_non_null(strstr(json_string_value(json_array_get(json_object_get(plan, "warnings"), 0)), text));
 }
 
+/* The time that node 1 needs to send its @partitions to node 2. */
+static void expect_seconds(uint32_t partitions, uint64_t bytes, int64_t min, int64_t max)
+{
+    static const uint32_t sender = 1;
+
+    model_begin(1);
+    model.copy_unthrottled_bytes = 64000000;
+    model.copy_uncounted_bytes = 1000000;
+    model.copies_at_once = 2;
+    model_add_node("", LOG_BYTES)->throttle_bytes_per_s = 100000;
+    add_topic(partitions, 1, bytes);
+    for (size_t i = 0; i < model.n_partitions; i++) {
+        model.partitions[i]->leader_node = sender;
+    }
+    model_add_node("", LOG_BYTES);
+    model_measure();
+    const json_t *plan = model_plan((struct plan_params){.removed = &sender, .n_removed = 1});
+    assert_int_equal(model_number(plan, "copies"), partitions);
+    assert_int_equal(model_number(plan, "seconds_min"), min);
+    assert_int_equal(model_number(plan, "seconds"), max);
+}
+
+static void the_time_leaves_out_what_the_throttle_lets_pass(void **state)
+{
+    expect_seconds(1, 21000000, 1, 1);     /* nothing waits for its only copy */
+    expect_seconds(2, 21000000, 1, 201);   /* the second one may have to wait for the first */
+    expect_seconds(5, 21000000, 601, 801); /* one or two are the last */
+    expect_seconds(1, 84000000, 201, 201); /* only its end passes */
+    expect_seconds(80, 900000, 11, 11);    /* these are never counted */
+}
+
 static void every_plan_names_a_node_without_a_rack(void **state)
 {
     static const uint32_t nodes[] = {1, 2, 3, 4, 5};
@@ -556,6 +587,7 @@ int main(int argc, char **argv)
         cmocka_unit_test(a_rebalance_leaves_room_for_compaction),
         cmocka_unit_test(given_moves_and_more_replicas_must_fit),
         cmocka_unit_test(a_plan_keeps_to_its_topics_and_its_limit),
+        cmocka_unit_test(the_time_leaves_out_what_the_throttle_lets_pass),
         cmocka_unit_test(every_plan_names_a_node_without_a_rack),
     };
 
