@@ -438,6 +438,10 @@ struct lag_verdict lag_judge(const struct lag_group_history *g, const struct lag
         v.notes = v.alarms;
         v.alarms = 0;
     }
+    /* On a quiet topic a group commits rarely, so its warning may take an hour. The stall must be visible before. */
+    if (v.status == LAG_STALLED && g->running && !s->blocked && !s->held_by_key) {
+        v.notes |= 1u << LAG_ALARM_STALLED;
+    }
     return v;
 }
 
@@ -451,6 +455,7 @@ void lag_wait_for_turn(const struct lag_group_sample *gs, const struct lag_histo
         v->alarms |= 1u << LAG_ALARM_FALLING_BEHIND;
     }
     v->alarms &= ~(1u << LAG_ALARM_STALLED);
+    v->notes &= ~(1u << LAG_ALARM_STALLED);
     v->status = LAG_FALLING_BEHIND;
     v->stalled_ms = -1;
 }

@@ -324,6 +324,29 @@ static void stall_is_found_after_five_minutes(void **state)
     assert_int_equal(w.last.stalled_ms, 5 * MINUTE);
 }
 
+/* The group has committed too rarely to tell a stall from a long commit interval. */
+static void stall_on_a_quiet_topic_is_a_note_until_it_is_a_warning(void **state)
+{
+    w.produces = 1;
+    run(STEP);
+    w.produces = 0;
+    run(HOUR);
+    assert_int_equal(w.last.notes, 0);
+    w.reads = 0;
+    w.produces = 1;
+    run(STEP);
+    w.produces = 0;
+    run(10 * MINUTE);
+    assert_int_equal(w.last.status, LAG_STALLED);
+    assert_int_equal(w.last.notes, ALARM(STALLED));
+    assert_int_equal(w.alarms, 0);
+    run(HOUR);
+    assert_int_equal(w.last.alarms, ALARM(STALLED));
+    w.reads = 1;
+    run(STEP);
+    assert_int_equal(w.last.notes | w.last.alarms, 0);
+}
+
 static void repeated_commits_of_one_offset_are_a_stall(void **state)
 {
     w.produces = 100;
@@ -662,6 +685,7 @@ int main(void)
         cmocka_unit_test_setup(group_that_is_not_ready_gets_no_time_for_its_first_commits, setup),
         cmocka_unit_test_setup(constant_delay_is_no_alarm, setup),
         cmocka_unit_test_setup(stall_is_found_after_five_minutes, setup),
+        cmocka_unit_test_setup(stall_on_a_quiet_topic_is_a_note_until_it_is_a_warning, setup),
         cmocka_unit_test_setup(repeated_commits_of_one_offset_are_a_stall, setup),
         cmocka_unit_test_setup(one_long_stall_does_not_raise_the_tolerance, setup),
         cmocka_unit_test_setup(slow_group_falls_behind_and_catches_up, setup),
