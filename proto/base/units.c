@@ -332,13 +332,8 @@ bool units_setting(const char *name, const char *value, char out[UNITS_NUMBER_SI
     static const struct {
         const char *end;
         int64_t unit_ms; /* 0: it is a size */
-    } kinds[] = {{".ms", 1},
-                 {"_ms", 1},
-                 {".minutes", MINUTE_MS},
-                 {".bytes", 0},
-                 {"_bytes", 0},
-                 {".bytes.per.second", 0},
-                 {".throttled.rate", 0}};
+    } kinds[] = {{".ms", 1},    {"_ms", 1},    {".seconds", SECOND_MS},  {".minutes", MINUTE_MS},
+                 {".bytes", 0}, {"_bytes", 0}, {".bytes.per.second", 0}, {".throttled.rate", 0}};
     uint64_t bytes;
     int64_t ms;
 

@@ -7,7 +7,7 @@ add_test(NAME console_outages COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_S
 add_test(NAME console_pages COMMAND /usr/bin/python3 -B ${CMAKE_CURRENT_SOURCE_DIR}/pages.py ${CMAKE_BINARY_DIR}
          --without create_with_configs schemas resend transactions mirrors access roles settings undelete backup erasure navigation)
 add_test(NAME console_dialogs COMMAND /usr/bin/python3 -B ${CMAKE_CURRENT_SOURCE_DIR}/pages.py ${CMAKE_BINARY_DIR}
-         --without typed_filters resend_with_another_key replaced_objects units full formats loading search hostile_records hostile_page no_majority)
+         --without typed_filters resend_with_another_key replaced_objects units daylight_saving restore_points full formats loading search hostile_records hostile_page no_majority)
 add_test(NAME console_sign_in COMMAND /usr/bin/python3 -B ${CMAKE_CURRENT_SOURCE_DIR}/sign_in.py ${CMAKE_BINARY_DIR})
 add_test(NAME console_large COMMAND /usr/bin/python3 -B ${CMAKE_CURRENT_SOURCE_DIR}/large.py ${CMAKE_BINARY_DIR})
 set_tests_properties(console_dialogs console_large PROPERTIES LABELS full TIMEOUT 900)

@@ -110,7 +110,7 @@ class Incident:
 
     def skip_is_refused_after_a_commit(self):
         b = self.b
-        b.shows("Lag: 2 records", "Status: Stopped")
+        b.shows("Lag: 2 offsets", "Status: Stopped")
         self.look("stopped")
         b.press("Skip record")
         b.shows("1 record, at offset 3", where="dialog")
@@ -129,7 +129,7 @@ class Incident:
         self.look("reset")
         b.fill("Topic", "payments")
         b.fill("Reset to", "Earliest")
-        b.shows("Reprocessed 6 records", "To confirm", where="dialog")
+        b.shows("Reprocessed Up to 6 records", "To confirm", where="dialog")
         check(not self.is_ready(), "a rewind is ready without a confirmation")
         b.fill("To confirm", "charges", enter=True)
         b.shows("Reset the offsets")
@@ -196,6 +196,41 @@ class Incident:
         s.commit("new", s.api("topics/orders")["id"], [1, 0])
         for command in "lag", "describe":
             s.run(f"group {command} new", says="The partitions of orders from 1 on are held")
+        self.b.visit("groups/new")
+        self.b.shows("The partitions of orders from 1 on are held")
+
+    def records_are_current(self):
+        """The tab follows what is produced, and does not call a transaction's marker a record."""
+        b, s = self.b, self.s
+        s.run("topic create ledger --partitions 1")
+        with Native(s.nodes[1]) as producer:
+            producer.begin_transaction("booking", "ledger")
+        s.run("txn abort booking")
+        b.visit("topics/ledger")
+        b.shows("Up to 2 records", "0 found. Scanned all 2 offsets")
+        for page, found in ("topics/ledger", "1 found"), ("topics/ledger?key=k", "2 found"):
+            b.visit(page)
+            b.press("Produce…")
+            b.shows("Produce a record")
+            b.fill("Key", "k")
+            b.submit()
+            b.shows("Produced to", found)
+        s.write("ledger", [{"key": "k", "value": "from elsewhere"}])
+        b.shows("Newer records have arrived")
+        b.press("Search again")
+        b.shows("from elsewhere")
+
+    def stall_on_a_quiet_topic_is_on_the_overview(self):
+        """The group has committed too rarely for a warning, which would take 60 times the tolerance."""
+        s = self.s
+        s.run("topic create refunds --partitions 1")
+        s.run("config alter group.lag.tolerance.seconds=3 group.quiet.consumer.session.timeout.ms=1800000")
+        s.commit("quiet", s.api("topics/refunds")["id"], [0])
+        self.heartbeat("quiet", topics="refunds")
+        s.write("refunds", [{"value": "poison"}])
+        self.b.visit("")
+        self.b.shows('note: Consumer group "quiet" has been stalled', "at offset 0 of refunds/0")
+        self.look("quiet")
 
 
 STEPS = [
@@ -209,6 +244,8 @@ STEPS = [
     Incident.open_transaction_is_named,
     Incident.first_record_is_skipped_without_a_commit,
     Incident.held_partitions_are_named,
+    Incident.records_are_current,
+    Incident.stall_on_a_quiet_topic_is_on_the_overview,
 ]
 
 

@@ -32,7 +32,7 @@ window.fetch = async (url, options) => {
   body.groups?.forEach(group => { group.lag = 4 })
   return new Response(JSON.stringify(body), response)
 }"""
-PAGES = {**LISTS, **TABS, "groups/billing": "Lag: 2,400 records", "schemas/payments-value": '"Payment"',
+PAGES = {**LISTS, **TABS, "groups/billing": "Lag: 2,400 offsets", "schemas/payments-value": '"Payment"',
          "nodes/2": "Native address", "clients": "Software"}
 INTERNAL_TERMS = ("Raft", "survey", "are level")
 ATTACK = """(async home => {
@@ -128,14 +128,14 @@ class Tour:
         b = self.b
         b.visit("topics/orders")
         b.fill("JSON field", "amount>=980", enter=True)
-        b.shows("50 found", "of 3,000 records, back to", "--field 'amount>=980'")
+        b.shows("50 found", "of 3,000 offsets, back to", "--field 'amount>=980'")
         b.press("Export")
         same("the export", self.saved("orders.jsonl"), self.s.run("consume -t orders --field amount>=980 --newest-first --json"))
         b.press("Continue")
         b.shows("60 found. Scanned all 3,000")
         b.visit("topics/new")
         b.press("Follow")
-        b.shows("0 new records")
+        b.shows("0 new offsets")
         self.s.write("new", [{"value": "first"}])
         b.shows("1 found")
         b.press("Stop")
@@ -171,7 +171,7 @@ class Tour:
                 same("the large value", self.saved("hostile-0-3.bin"), LARGE)
         for group in "..", "caf%E9":
             b.visit("groups/" + group)
-            b.shows("Lag: 2,400 records")
+            b.shows("Lag: 2,400 offsets")
         b.check_log()
 
     def hostile_page(self):
@@ -219,14 +219,16 @@ class Tour:
         b.visit("groups/billing")
         b.press("Reset offsets")
         self.choose_reset("All topics")
-        b.shows("Reprocessed 600 records Skipped 0 records")
+        b.shows("Reprocessed Up to 600 records Skipped 0 records")
         b.fill("Reset to", Keys.DOWN)
-        b.shows("Reprocessed 0 records Skipped 2,400 records")
+        b.shows("Reprocessed 0 records Skipped Up to 2,400 records")
         self.judge("reset")
-        self.confirm("billing", "Lag: 0 records")
+        self.confirm("billing", "Lag: 0 offsets")
         b.press("Set lag objective")
         b.replace("Group, or a prefix", "bill*")
         b.shows("group.bill*.lag.objective.seconds=300", where="dialog")
+        b.replace("Seconds", "5 min")
+        b.shows("due for more than 5 min", where="dialog")
         b.submit()
         b.shows("Lag objective: 5")
         s.run("config alter group.bill*.lag.objective.seconds=")
@@ -250,11 +252,11 @@ class Tour:
         b.visit("topics/payments/settings")
         b.shows("retention.ms 2592000000 30 days topic", "cleanup.policy delete default")
         b.press("Empty topic")
-        b.shows("Records 20")
+        b.shows("Deleted Up to 20 records", "Undelete Not possible")
         self.confirm("payments", 'Emptied "payments"')
         same("its records", s.read("payments"), [])
         b.press("Delete topic")
-        b.shows("Records 0", where="dialog")
+        b.shows("Deleted 0 records", where="dialog")
         self.confirm("payments", 'Deleted "payments"')
         s.api("topics/payments", status=404)
 
@@ -290,7 +292,7 @@ class Tour:
         s.write("growing", [{"value": "unread"}])
         s.run("topic alter growing --partitions 2 --keep-order --group waiting --producer-wait 1s")
         b.visit("topics/growing")
-        b.shows("The partitions from 1 on are held", 'group "waiting" to finish 1 record', "cairn topic alter growing --release")
+        b.shows("The partitions of growing from 1 on are held", 'group "waiting" to finish 1 record', "cairn topic alter growing --release")
         self.judge("held")
         s.run("group delete waiting")
         s.run("topic delete growing --purge")
@@ -377,19 +379,86 @@ class Tour:
         self.confirm("later", "This transaction has ended")
         b.keys(Keys.ESCAPE)
         s.run("txn abort later")
+        b.visit("topics/typed/settings")
+        b.press("Edit retention.ms")
+        b.fill("Value", "30d")
+        b.shows("604800000 → 30d", where="dialog")
+        s.run("topic alter typed --config retention.ms=20d")
+        b.submit()
+        b.shows("has changed since the preview", "1728000000 → 30d", where="dialog")
+        b.keys(Keys.ESCAPE)
         s.run("topic delete typed --purge")
+
+    def daylight_saving(self):
+        """In Berlin, 02:30 happened twice on 25 October 2026."""
+        b, s = self.b, self.s
+        first, hour = 1792888200000, 3600000
+        s.run("topic create autumn --partitions 1")
+        s.write("autumn", [{"value": "v", "timestamp_ms": first + n * hour} for n in (-1, 0, 1, 2)])
+        b.execute_cdp_cmd("Emulation.setTimezoneOverride", {"timezoneId": "Europe/Berlin"})
+        b.refresh()
+        b.visit("topics/autumn?oldest_first=true&record=0/0")
+        b.shows("4 found", "Timestamp, Europe/Berlin")
+        same("the times", [text[11:] for text in self.column(0)],
+             ["01:30:00.000", "02:30:00.000 UTC+02:00", "02:30:00.000 UTC+01:00", "03:30:00.000"])
+        b.shows("01:30:00.000 UTC+02:00", where="section")
+        b.visit("topics/autumn?since_ms=%d" % (first + hour))
+        b.press("Search")
+        b.shows("2 found")
+        check("since_ms=%d" % (first + hour) in b.current_url, "the filter has moved: " + b.current_url)
+        b.execute_cdp_cmd("Emulation.setTimezoneOverride", {"timezoneId": ""})
+        b.refresh()
+        s.run("topic delete autumn --purge")
+
+    def restore_points(self):
+        """The backup and its bucket are made up."""
+        b = self.b
+        b.visit("topics/none")
+        b.js("""(real => { window.bucket = {state: 'failing', number: 7, fails: false}; window.fetch = async (url, how) => {
+            const point = {number: bucket.number, time_ms: 1e12, complete: true, bytes: 1}
+            if (url.includes('backup/points'))
+                return bucket.fails ? Response.json({text: 'no bucket'}, {status: 502}) : Response.json({points: [point], total: 1})
+            return !url.endsWith('backup') ? real(url, how) : Response.json({state: bucket.state, url: 'file:///b', newest: point,
+                nodes: [{node: 1, last_error: 'refused', last_error_ms: 1e12}]}) } })(fetch)""")
+        b.visit("backup")
+        b.shows("failing", "1 of 1 point", ":46:40: refused")
+        b.js("Object.assign(bucket, {state: 'running', fails: true})")
+        b.shows("running", "No bucket")
+        check("1 of 1 point" not in b.text(), "the old rows are still shown")
+        b.js("bucket.fails = false")
+        b.shows("1 of 1 point")
+        same("errors", b.text(".note.bad"), "")
+        b.js("bucket.number = 8")
+        wait_until("the new point is listed", lambda: self.column(0)[-1:] == ["8"], 90, 0.2)
+        b.refresh()
 
     def units(self):
         b, s = self.b, self.s
-        for key, parse, texts in [("retention.bytes", "parseSize", ["20M", "1.5 GB", "64kib", "100b", "7", "2x", "-5"]),
-                                  ("retention.ms", "parseDuration", ["1h30m", "2 weeks", "P1DT12H", "pt90s", "7", "500ms", "1M", "P"])]:
-            parsed = b.js("""import('./units.js').then(units => arguments[1].map(text => {
-                try { return String(units[arguments[0]](text, 1)) } catch { return null } }))""", parse, texts)
-            for text, number in zip(texts, parsed):
-                with s.open("topics/orders/configs", "POST", {"configs": {key: text}, "validate_only": True}) as answer:
-                    same(text + " is valid", number is not None, answer.status == 200)
-            same(key, [n for n in parsed if n], ["20971520", "1500000000", "65536", "100", "7"] if parse == "parseSize" else
-                 ["5400000", "1209600000", "129600000", "90000", "7", "500"])
+        sizes = ["20M", "1.5 GB", "64kib", "0.1k", "100b", "1 P", "7", "2x", "-5M", "1.5b", "1Gi", "k", "1.k", "1  k", "1ib"]
+        parsed = b.js("""import('./units.js').then(units => arguments[0].map(text => {
+            try { return String(units.parseSize(text)) } catch { return null } }))""", sizes)
+        s.run("topic create sized --partitions 1")
+        for text, number in zip(sizes, parsed):
+            with s.open("topics/sized/configs", "POST", {"configs": {"retention.bytes": text}, "confirmed": True}) as answer:
+                same(text, number, s.api("topics/sized")["configs"]["retention.bytes"] if answer.status == 200 else None)
+        s.run("topic delete sized --purge")
+        b.visit("topics?find=%20ORDERS%20")
+        b.shows("1 matching topic")
+        b.press("Create")
+        b.shows("Fill in or change the fields", where="dialog")
+        b.fill("Name", "timed ")
+        b.replace("Partitions", "0")
+        b.shows("Partitions: ", where="dialog .note")
+        b.replace("Partitions", "1")
+        b.fill("Retention in days", "1M")
+        b.shows("retention.ms", where="dialog .note")
+        b.replace("Retention in days", "1h 30m")
+        b.fill("Retention in GB", "2")
+        b.shows("retention.bytes=2GB", where="dialog")
+        b.submit()
+        b.shows('Created "timed"')
+        same("its configs", s.api("topics/timed")["configs"], {"retention.ms": "5400000", "retention.bytes": "2000000000"})
+        s.run("topic delete timed --purge")
         b.visit("quotas")
         for is_new in True, False:
             b.press("Create")
@@ -504,7 +573,7 @@ class Tour:
         b.fill("Cleanup policy", Keys.END)
         b.fill("Retention in days", "1.5")
         b.fill("Retention in GB", "2")
-        b.shows("--config retention.bytes=2000000000")
+        b.shows("--config retention.bytes=2GB")
         self.judge("create")
         b.keys(Keys.ENTER)
         b.shows('Created "prices"', "compacted, 36 h, 2 GB per partition")
@@ -729,6 +798,14 @@ class Tour:
 
     def read_only(self):
         b, s = self.b, self.s
+        s.cairn("user create former --admin")
+        b.visit("users")
+        b.press("Edit former")
+        wait_until("the dialog is ready", lambda: b.js("document.querySelector('dialog .go:enabled') !== null"), 90, 0.2)
+        s.cairn("user delete former")
+        b.submit()
+        b.shows("This user has been deleted", where="dialog")
+        check("former" not in s.cairn("user list"), "the user was created again")
         s.cairn("user create viewer")
         s.cairn("acl allow viewer --describe '*' --describe 'group:*' --describe cluster")
         b.js("sessionStorage.login = JSON.stringify({user: 'viewer', authorization: arguments[0]})", "Basic " + b64(b"viewer:" + PASSWORD.encode()))
@@ -751,6 +828,10 @@ class Tour:
             b.visit(page)
             b.shows(text, where="main")
             same("errors", b.text(".note.bad"), "")
+        s.cairn("acl revoke viewer --describe '*' --describe 'group:*'")
+        for page in "topics", "groups", "transactions", "schemas":
+            b.visit(page)
+            b.shows("No visible", where="main")
         b.js("sessionStorage.login = JSON.stringify({user: 'root', authorization: arguments[0]})", "Basic " + b64(b"root:" + PASSWORD.encode()))
         b.refresh()
 
@@ -859,10 +940,27 @@ class Tour:
         b.press("What if")
         b.shows("Without a spare replica", "Busiest survivor", "cairn cluster what-if --node 1", where="dialog")
         b.shows("Live data after", where=".forecast")
+        check(re.search(r"spare replica \d+ partitions: [a-z]", b.text("dialog")), "internal topics come first: " + b.text("dialog"))
         self.judge("what-if")
         b.press("Close")
+        b.js("""(real => { window.fetch = async (url, how) => {  // three nodes have nowhere to heal to
+            if (!url.includes('what-if')) return real(url, how)
+            const answer = await (await real(url, how)).json()
+            Object.assign(answer.losses[0].healing, {copies: 1, waits: null})
+            return Response.json(answer) } })(fetch)""")
+        b.press("What if")
+        b.shows("Healing begins After 15 min", where="dialog")
+        b.refresh()
+        s.run("rebalance pause")
+        b.shows("Moves are paused")
         b.press("Rebalance")
-        b.shows("Bytes moved 0 B")
+        b.shows("after you resume the moves", where="dialog")
+        same("the replicas before", b.js("[...document.querySelectorAll('.forecast tbody tr')].map(row => parseInt(row.cells[1].innerText))"),
+             [n["replicas"] for n in s.api("nodes")])
+        b.keys(Keys.ESCAPE)
+        s.run("rebalance resume")
+        b.press("Rebalance")
+        b.shows("Bytes moved 0 B Time About 0 s Topics")
         b.shows("Used space now", "Live data now", "Live data after", "→", where=".forecast")
         self.judge("rebalance")
         b.press("Start")
@@ -946,6 +1044,18 @@ class Tour:
 
     def dead_letters(self):
         b = self.b
+        b.visit("topics/dlq.billing/settings")
+        b.press("Delete topic")
+        b.shows('Open dead letters 4 of "billing"', where="dialog")
+        b.keys(Keys.ESCAPE)
+        b.press("Edit retention.ms")
+        b.replace("Value", "1")
+        b.shows('Open dead letters 4 of "billing"', where="dialog")
+        b.keys(Keys.ESCAPE)
+        b.visit("groups/billing")
+        b.press("Delete")
+        b.shows("Open dead letters 4", where="dialog")
+        b.keys(Keys.ESCAPE)
         b.visit("topics/dlq.billing/dead")
         b.shows("4 dead letters", "payments/0/3")
         b.visit("topics/orders/dead?reason=timeout")
@@ -1061,6 +1171,7 @@ def served_bytes(s, files):
 def main():
     steps = """empty fill full loading search hostile_records hostile_page sorting formats schedule create_with_configs schemas lag_between_samples changes
                commands_in_findings subjects_of_findings navigation field_columns undelete held_partitions typed_filters resend_with_another_key replaced_objects units
+               daylight_saving restore_points
                settings share_group backup erasure produce resend transactions mirrors forecast reassignments nodes log_dirs dead_letters
                old_decimals clients login access roles read_only one_node_down no_majority""".split()
     parser = argparse.ArgumentParser(description=__doc__)

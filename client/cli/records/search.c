@@ -139,7 +139,7 @@ static bool print_found(struct search *s, const Cairn__Native__SearchResponse *a
 
 static void tell_progress(const Cairn__Native__SearchProgress *p, const char *end)
 {
-    fprintf(stderr, "Looked through %" PRIu64 " of %" PRIu64 " records.%s", p->looked, p->total, end);
+    fprintf(stderr, "Looked through %" PRIu64 " of %" PRIu64 " offsets.%s", p->looked, p->total, end);
 }
 
 static void warn(const struct search *s, const char *text)

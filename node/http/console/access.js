@@ -26,7 +26,8 @@ const editUser = (old, isFirst) => change({
 })
 
 const deleteUser = name => erase('user', name, path(name), 'user',
-  () => ({warning: 'Its connections and sessions are closed, and its allow ACLs deleted. Deny ACLs stay.'}))
+  async () => ({identity: JSON.stringify((await get('users')).users.find(u => u.name === name)),
+    warning: 'Its connections and sessions are closed, and its allow ACLs deleted. Deny ACLs stay.'}))
 
 export function users() {
   const answer = use('users'), {users: all, admin_roles: roles, role_admins: members} = answer.data ?? {}

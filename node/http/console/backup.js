@@ -1,28 +1,26 @@
 // The state of the backup, and its restore points. Restores are left to the CLI; they appear among the findings.
-import {TIME, bones, bytes, column, count, dot, empty, facts, field, get, go, head, html, keep, loaded, many, note, on, query, redraw,
+import {TIME, bytes, column, count, dot, empty, facts, field, go, head, html, loaded, many, note, on, query,
   same, seconds, table, time, use, word, zone} from './common.js'
 
 const STALE_SHOWN = 8
+const POINTS_EVERY_MS = 60000
 let round = 0 // pressing Show reads the list again
 
-// The list comes from the bucket, so it is read again only when the backup's state or its newest point changes.
-function load(request) {
-  const state = {loading: true}
-  get('backup/points?' + request).then(data => ({data}), error => ({error})).then(result => redraw(Object.assign(state, result, {loading: false})))
-  return state
-}
-
+// The list comes from the bucket, so it is read rarely, unless the backup's state or its newest point changes.
 function points(b, q) {
   const request = query({time_ms: q.time && Math.max(1, +new Date(q.time))})
-  const {data, error} = keep(`points ${b.url} ${b.state} ${b.newest?.number} ${request} ${round}`, () => load(request))
+  const answer = use('backup/points?' + request, POINTS_EVERY_MS, undefined, [b.url, b.state, b.newest?.number, round])
   const show = values => go(values, round++)
   return html`<h2>Restore points</h2><form class="row apart bottom" data-submit="${on(show)}">
-    ${field(`Around this time, ${zone}`, 'time', q.time, TIME)}<button>Show</button></form>${note(error && error.message + '.', 'bad')}
-    <div>${data ? html`${table('Restore points', [column('Point', '', 'number'), column(`Time, ${zone}`, '', 'time_ms', time),
+    ${field(`Around this time, ${zone}`, 'time', q.time, TIME)}<button>Show</button></form>
+    ${loaded(answer, data => html`${table('Restore points', [column('Point', '', 'number'), column(`Time, ${zone}`, '', 'time_ms', time),
       ['State', '', p => p.complete ? dot('ok', 'complete') : dot('warning', 'incomplete')], column('Size', 'n', 'bytes', bytes)], data.points)}
       <p class="soft apart">${data.points.length} of ${many(data.total, 'point')}. To preview a restore:
-      <code>cairn restore --from ${word(b.url)} --point N --dry-run</code></p>` : !error && bones}</div>`
+      <code>cairn restore --from ${word(b.url)} --point N --dry-run</code></p>`)}`
 }
+
+// It stays after the uploads have recovered, so it needs its time.
+const lastError = n => [n.last_error_ms > 0 && `${time(n.last_error_ms)}: `, n.last_error]
 
 function stale({stale, stale_groups: total}) {
   const shown = stale.slice(0, STALE_SHOWN), name = g => g.topic ? `${g.topic}/${g.partition}` : g.group ? 'consumer offsets' : 'cluster metadata'
@@ -41,7 +39,7 @@ function details(b, q) {
     ['Missing objects', count(b.missing_objects)], ['Unreadable objects', count(b.unreadable_objects)],
     ['Last verified', b.verified_ms ? time(b.verified_ms) : 'Not yet']])}</div>
     <div class="apart">${table('Uploads', [column('Node', '', 'node'), column('Uploaded', 'n', 'bytes_written', bytes),
-    column('Waiting', 'n', 'bytes_waiting', bytes), column('Errors', 'n', 'errors', count), column('Last error', 'rest', 'last_error')], uploads)}</div>
+    column('Waiting', 'n', 'bytes_waiting', bytes), column('Errors', 'n', 'errors', count), ['Last error', 'rest', lastError]], uploads)}</div>
     <div>${(b.newest || isBad) && points(b, q)}</div>`
 }
 

@@ -35,9 +35,15 @@ export const erase = (kind, name, path, command, details, next) => change({
   }}),
 })
 
+// The browser would complain only when the form is submitted, which a disabled button prevents.
+function invalidField() {
+  const input = [...dialog.querySelectorAll('.fields input:invalid')].find(other => !other.validity.valueMissing)
+  return input && {obstacle: `${input.labels[0].textContent}: ${input.validationMessage}`}
+}
+
 async function look(c) {
   const {values} = c
-  const plan = await c.preview(values).catch(error => ({obstacle: error.message + '.'}))
+  const plan = invalidField() ?? await c.preview(values).catch(error => ({obstacle: error.message + '.'}))
   if (values === c.values) c.plan = plan
   if (values === c.values && plan.waits && c === current) c.timer = setTimeout(look, WAITING_MS, c)
   redraw()
@@ -76,7 +82,7 @@ async function run(c) {
 }
 
 const outlook = plan => html`${plan.facts && facts(plan.facts)}${plan.picture}${note(plan.obstacle || plan.warning)}
-  ${plan.command && same(plan.command)}`
+  ${plan.command ? same(plan.command) : !plan.run && !plan.obstacle && html`<p class="apart soft">Fill in or change the fields to see a preview.</p>`}`
 
 export function paintChange() {
   const c = current, plan = c?.plan

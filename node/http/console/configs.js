@@ -1,5 +1,6 @@
 // The cluster configs.
-import {actions, change, configValue, editActions, field, html, listPage, many, none, note, post, sentences, textOf, use, word} from './common.js'
+import {actions, change, configValue, editActions, field, get, html, listPage, many, none, note, post, sentences, textOf, use, word} from './common.js'
+import {openLetters} from './dead.js'
 import {needsOnCluster} from './rights.js'
 import {amount} from './topic.js'
 
@@ -18,12 +19,14 @@ const edit = (c, resets) => change({
   fields: v => [c.name.includes('*') && field('Config, with a name in place of *', 'name', v.name),
     field('Value', 'value', v.value, html`placeholder="default"`), html`<p class="whole soft">${c.help}</p>`],
   async preview({name = c.name, value}) {
-    const changes = {[name]: value = value.trim()}
-    if (name === c.name && value === (c.source === 'cluster' ? c.value : '')) return {}
+    const changes = {[name]: value}, now = (await get('configs')).find(other => other.name === name)
+    if (value === (now?.source === 'cluster' ? now.value : '')) return {}
     const {losses, warnings} = await post('configs', {changes, validate_only: true})
     const effects = await Promise.all(losses.slice(0, LOSSES_SHOWN).map(effect))
+    const letters = await Promise.all(losses.slice(0, LOSSES_SHOWN).map(loss => loss.deletes && openLetters(loss.topic)))
     return {
-      facts: [[name, `${c.effective || 'none'} → ${value || 'default'}`], ...effects,
+      identity: JSON.stringify([now?.effective, losses.map(loss => loss.topic)]),
+      facts: [[name, `${now?.effective || 'none'} → ${value || 'default'}`], ...effects, ...letters,
         ...losses.length > LOSSES_SHOWN ? [['Also affected', many(losses.length - LOSSES_SHOWN, 'more topic')]] : []],
       warning: sentences(warnings),
       confirm: losses.length > 0 && name,

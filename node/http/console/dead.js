@@ -1,5 +1,5 @@
 // The records of a topic that a group has given up on, with redrive and discard.
-import {PAGE, actions, bones, button, change, column, count, empty, field, get, go, html, keep, linkWith, loaded, many, note, on, post, redraw,
+import {PAGE, actions, bones, button, change, column, commas, count, empty, field, get, go, html, keep, linkWith, loaded, many, note, on, post, redraw,
   same, sum, table, textOf, time, use, word, zone} from './common.js'
 import {avroBytes, brief} from './record.js'
 import {needs} from './rights.js'
@@ -131,6 +131,13 @@ function list(filter) {
 function ownersOf(name, configs, owning) {
   const naming = configs.map(c => c.value === name && DEAD_TOPIC_KEY.exec(c.name)?.[1]).filter(Boolean)
   return [...new Set([...naming, ...owning.filter(g => [PREFIX + g, g + '.retry', g + '.failed'].includes(name))])]
+}
+
+// For the preview of a loss. A group does not read its dead-letter topic, so it is not among the readers.
+export async function openLetters(name) {
+  const owners = ownersOf(name, await get('configs').catch(() => []), name.startsWith(PREFIX) ? [name.slice(PREFIX.length)] : [])
+  const groups = await Promise.all(owners.map(async group => (await get('activity/groups?name=' + encodeURIComponent(group))).groups))
+  return groups.flat().length > 0 && ['Open dead letters', commas(groups.flat().map(g => [count(g.dead_letters), ` of "${g.name}"`]))]
 }
 
 // Those of all its topics, whatever its dead-letter topic is called.

@@ -1,16 +1,18 @@
 // Consumer groups: the list, one group, and the changes to it.
 import {NUMBER, PAGE, TIME, actions, atLeast, button, capped, change, column, commas, count, empty, erase, field, figure, filter, get, head, html, idOf, loaded,
-  many, none, paged, paging, period, post, query, same, seconds, select, silent, sum, textOf, topicLink, use, useActivity, useHistory, word,
+  many, none, noneVisible, paged, paging, period, post, query, same, seconds, select, sentences, silent, sought, sum, textOf, topicLink, upTo, use, useActivity, useHistory, word,
   zone} from './common.js'
 import {groupDeadLetters} from './dead.js'
 import {ALERTS, LOSS_IN, LOST, STATUS, groupStatus} from './lag.js'
 import {queues} from './queues.js'
-import {needs, seesOnlySome} from './rights.js'
+import {needs} from './rights.js'
 import {recordActions, running} from './skip.js'
+import {holdOf} from './topic.js'
 
 const OFFSETS_AT_ONCE = 2000
 const SHARE_QUEUE = 0 // a kind of queue
 const MEASURED_GROUPS_MAX = 10 // each costs a request
+const HOLDS_SOUGHT_MAX = 10 // the same, for the topics of a group
 
 const lagColumn = (title, key, format) => [title, 'n', g => atLeast(format, g[key], g['partial_' + key]), g => g[key] ?? g['partial_' + key]]
 const lagColumns = (where = '') => [lagColumn('Lag' + where, 'lag', count), lagColumn('Time lag', 'lag_seconds', seconds)]
@@ -34,12 +36,11 @@ export const groupList = (answer, topic) => html`
     ['Dead letters', 'n', g => g.dead_letters > 0 ? html`<a class="link" href="#/groups/${idOf(g)}/dead">${count(g.dead_letters)}</a>` : count(g.dead_letters), 'dead_letters'],
   ], total > MEASURED_GROUPS_MAX ? groups : groups.map(g => withCurrentLag(g, topic)), total),
   total > MEASURED_GROUPS_MAX && html`<p class="soft apart">Lag is sampled every 10 s. Open a group for its current lag.</p>`] : !nodes_silent &&
-    (seesOnlySome() ? empty('No visible groups', 'You see only the groups that you have a permission for.')
-      : empty('No consumer groups', 'A group appears when a consumer joins it:', `cairn consume --topic ${word(topic ?? 'orders')} --group billing`)))}
+    (noneVisible('group') || empty('No consumer groups', 'A group appears when a consumer joins it:', `cairn consume --topic ${word(topic ?? 'orders')} --group billing`)))}
   ${same('cairn group list')}`
 
 export function groups({q}) {
-  const answer = useActivity('groups', query({contains: q.find}))
+  const answer = useActivity('groups', query({contains: sought()}))
   const sentence = ({total, nodes_silent}) => nodes_silent && !total ? 'Status unknown.'
     : many(total, q.find ? 'matching group' : 'group') + '.'
   return html`${head('Consumer groups', answer, sentence)}${filter('Name contains')}${groupList(answer)}`
@@ -56,7 +57,7 @@ export async function offsetsAt(topic, ms) {
 const TARGETS = [['earliest', 'Earliest', null, '--to-earliest'], ['latest', 'Latest', null, '--to-latest'],
   ['time', 'Timestamp', [`Time, ${zone}`, TIME], '--time'],
   ['offset', 'Offset', ['Offset', NUMBER], '--to-offset'],
-  ['shift', 'Shift by', ['Records (negative to rewind)', html`type="number"`], '--shift-by']]
+  ['shift', 'Shift by', ['Offsets (negative to rewind)', html`type="number"`], '--shift-by']]
 
 async function planReset(offsets, to, value) {
   const plan = []
@@ -82,7 +83,6 @@ const committed = g => g.offsets.map(p => p.committed).join()
 const previewRetries = (id, g, request) => post(`groups/:${id}/offsets/preview`, request)
   .catch(() => ({warnings: hasRetries(g) ? ['retries and dead letters could not be counted, and may deliver records once more'] : []}))
 const hasRetries = g => !!g.dead_topic || !!g.queues?.some(q => q.kind !== SHARE_QUEUE)
-const sentences = texts => texts.map(text => text[0].toUpperCase() + text.slice(1) + '.').join(' ')
 
 const mayRead = async name => (await get('rights?' + query({resource: 'topic', name}))).operations.includes('read')
 
@@ -128,7 +128,7 @@ const reset = ({id, name}, choices = []) => change({
     const forbidden = topics.find((_, i) => !readable[i])
     const skips = sum(plan, p => Math.max(0, p.by)), items = plan.filter(p => p.changes).map(p => p.item)
     return {
-      facts: [['Reprocessed', many(sum(plan, p => Math.max(0, -p.by)), 'record')], ['Skipped', many(skips, 'record')],
+      facts: [['Reprocessed', upTo(sum(plan, p => Math.max(0, -p.by)))], ['Skipped', upTo(skips)],
         ['Partitions', `${count(items.length)} of ${count(plan.length)} change`],
         ...retry ? [['Waiting retries', count(retries.waiting_retries)], ['Open dead letters', count(retries.dead_letters)]] : [],
         ...retry && !topic && !plan.some(p => p.topic === retry) ? [['Not reset', retry]] : []],
@@ -160,9 +160,11 @@ function sums(offsets) {
 const deleteGroup = ({id, name}) => erase('group', name, 'groups/:' + id, 'group', async () => {
   const g = await get('groups/:' + id), retries = await previewRetries(id, g, {delete_group: true})
   return {
+    identity: `offsets ${committed(g)}`,
     warning: sentences(retries.warnings),
     facts: [['Committed offsets', count(g.offsets.filter(p => p.committed != null).length)],
       ['Lag', atLeast(count, sums(g.offsets).lag, sums(g.offsets).partial_lag)],
+      hasRetries(g) && ['Open dead letters', count(retries.dead_letters)],
       ['Not counted', 'Topics that you cannot describe'], ['If it rejoins', 'It starts according to auto.offset.reset']],
     obstacle: running(g),
   }
@@ -178,6 +180,8 @@ function tasks(members) {
   return html`<h2>Tasks</h2>${capped('Tasks', [column('Process ID', 'mono', 'process'), column('Threads', 'n', 'threads'),
     list('Active tasks', 'active'), list('Standby tasks', 'standby')], instances)}`
 }
+
+const holds = g => [...new Set(g.offsets.map(p => p.topic))].slice(0, HOLDS_SOUGHT_MAX).map(holdOf)
 
 const isStuck = p => p.status === 'stalled' || p.status === 'stopped'
 
@@ -214,9 +218,9 @@ export function group(at) {
   const isPartial = all.lag == null && all.partial_lag > 0, isShare = answer.data?.protocol_type === 'share'
   const [lag, age] = isPartial ? [all.partial_lag, all.partial_lag_seconds] : [all.lag, all.lag_seconds]
   const sentence = g => `${isShare ? 'Share group. ' : g.group_protocol === 'streams' ? 'Streams group. ' : ''}${g.state}, ${many(g.members.length, 'member')}. Lag: ${
-    isPartial ? 'at least ' : ''}${lag == null ? 'unknown' : many(lag, 'record')}.`
+    isPartial ? 'at least ' : ''}${lag == null ? 'unknown' : many(lag, 'offset')}.`
   return html`${head(at.name, answer, sentence, [period(), !isShare && button('Reset offsets…', needs('read', 'group', at.name, () => reset(at))), button('Delete…', needs('delete', 'group', at.name, () => deleteGroup(at)))])}
     <div class="panel tiles apart">${figure('Lag', past, 'lag', count, {value: count(lag), number: lag, isPartial})}
       ${figure('Time lag', past, 'lag_seconds', seconds, {value: seconds(age), number: age, isPartial})}</div>
-    ${left?.account ? groupStatus(at, {...left, offsets: []}) : loaded(answer, g => [groupStatus(at, g), html`<div>${queues(at, g)}</div>`, details(at, g, answer.total)])}${same('cairn group describe ' + word(at.name))}`
+    ${left?.account ? groupStatus(at, {...left, offsets: []}) : loaded(answer, g => [groupStatus(at, g), html`<div>${holds(g)}</div><div>${queues(at, g)}</div>`, details(at, g, answer.total)])}${same('cairn group describe ' + word(at.name))}`
 }

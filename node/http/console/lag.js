@@ -1,5 +1,5 @@
 // The status of a consumer group and of its partitions, and its account.
-import {button, change, column, count, dot, durationField, field, html, many, none, note, parseDuration, post, query, seconds, textOf, tile, time, use, word, zone} from './common.js'
+import {button, change, column, count, dot, durationField, field, html, many, none, note, post, query, seconds, textOf, tile, time, use, withUnit, word, zone} from './common.js'
 import {needs} from './rights.js'
 import {recordActions} from './skip.js'
 
@@ -53,12 +53,12 @@ const setObjective = ({name}, now) => change({
   verb: 'Save',
   values: {group: name, value: String(now || 300)},
   fields: v => [field('Group, or a prefix with *', 'group', v.group), durationField('Seconds (0: none)', 'value', v.value)],
-  async preview({group, value: text}) {
-    const value = text && String(parseDuration(text, 1000) / 1000), key = `group.${group}.lag.objective.seconds`, changes = {[key]: value}
+  async preview({group, value}) {
+    const key = `group.${group}.lag.objective.seconds`, changes = {[key]: value}
     await post('configs', {changes, validate_only: true})
     return {
-      facts: [['Alert', +value ? `When a record has been due for more than ${seconds(+value)}` : 'No objective of its own']],
-      command: 'cairn config alter ' + word(`${key}=${changes[key]}`),
+      facts: [['Alert', /[1-9]/.test(value) ? `When a record has been due for more than ${withUnit(value, ' s')}` : 'No objective of its own']],
+      command: 'cairn config alter ' + word(`${key}=${value}`),
       run: () => post('configs', {changes}).then(() => 'Changed the lag objective.'),
     }
   },

@@ -33,7 +33,7 @@ function details(m) {
     ${note(m.notes.length > NOTES_SHOWN && `The CLI lists ${count(m.notes.length - NOTES_SHOWN)} more.`)}
     <div class="panel pad apart">${facts([['State', stateOf(m)], ['Source', `${m.source.join(', ')} (${m.security_protocol})`],
       ['Topics', m.patterns.join(', ') + (m.excluded.length ? ' except ' + m.excluded.join(', ') : '')],
-      ['Lag', [count(m.lag_records), ' records, ', seconds(m.lag_seconds)]],
+      ['Lag', [count(m.lag_records), ' offsets, ', seconds(m.lag_seconds)]],
       ['Rate', [rate(m.bytes_per_s), m.rate_limit > 0 && ', limited to ' + rate(m.rate_limit)]],
       m.time_left_seconds !== 0 && ['Time left', seconds(m.time_left_seconds)], ['Age of group offsets', seconds(m.offsets_age_seconds)]])}</div>
     <div class="apart">${all.length ? paged('Partitions', [['Topic', '', p => topicLink(p.topic), 'topic'], column('Partition', 'n', 'partition'),

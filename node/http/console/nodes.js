@@ -1,6 +1,6 @@
 // Nodes with their disks and leaders; drain and rebalance.
 import {action, actions, bar, button, bytes, capped, change, column, count, dot, empty, filter, get, head, html, loaded, many, none, note,
-  post, remove, same, table, unknown, use} from './common.js'
+  post, remove, same, sought, table, unknown, use} from './common.js'
 import {reassignments, rebalance, useMoves} from './rebalance.js'
 import {needsOnCluster} from './rights.js'
 import {headroom, whatIf} from './what_if.js'
@@ -52,10 +52,11 @@ const drain = ({node, drained}) => change({
 export const drainButton = n => action(n.drained ? 'Undrain' : 'Drain', 'node ' + n.node, needsOnCluster('alter', () => drain(n)))
 
 // A filter is a rack, a node or a state. If it is none of these, it is a part of an address.
-function matching(all, text) {
+function matching(all) {
+  const text = sought()
   const state = n => n.alive ? [n.drained && 'drained', n.leaving && 'decommissioning', 'up'] : ['down']
-  const exact = all.filter(n => [n.rack, String(n.node), ...state(n)].includes(text))
-  return !text ? all : exact.length ? exact : all.filter(n => n.address.includes(text))
+  const exact = all.filter(n => [n.rack?.toLowerCase(), String(n.node), ...state(n)].includes(text))
+  return !text ? all : exact.length ? exact : all.filter(n => n.address.toLowerCase().includes(text))
 }
 
 // The directories of the nodes that have several (log.dirs).
@@ -76,7 +77,7 @@ export function nodes({q}) {
   return html`${head('Nodes', list, sentence, [list.data && button('What if…', () => whatIf(list.data)), button('Rebalance…', needsOnCluster('alter', rebalance))])}
     ${note(survey.data?.stale && 'No metadata quorum. This list may be stale, and changes will fail.', 'bad')}${headroom(check)}
     <div>${(q.find || isLarge(list.data ?? [])) && filter('Rack, node, state or address')}</div>
-    <div class="apart">${loaded(list, all => q.find && !matching(all, q.find).length ? empty('No matching nodes') : table('Nodes', [
+    <div class="apart">${loaded(list, all => q.find && !matching(all).length ? empty('No matching nodes') : table('Nodes', [
       ['Node', '', n => nodeLink(n.node), 'node'],
       ['State', '', n => faultOf(check, n) || stateOf(n), 'alive'],
       ['Kafka address', 'mono', n => own(n)?.kafka_addresses.join(', ') || unknown],
@@ -87,6 +88,6 @@ export function nodes({q}) {
       logColumn(n => diskOf(answer, n)),
       ['Release', '', n => own(n)?.node_version ?? unknown],
       actions(drainButton),
-    ], matching(all, q.find)))}</div><p class="soft apart">Leaders and replicas include the internal partitions, which store consumer offsets and transactions.</p>
-    ${capacity}${logDirs(matching(list.data ?? [], q.find).map(own))}${reassignments(survey)}${same('cairn node list')}`
+    ], matching(all)))}</div><p class="soft apart">Leaders and replicas include the internal partitions, which store consumer offsets and transactions.</p>
+    ${capacity}${logDirs(matching(list.data ?? []).map(own))}${reassignments(survey)}${same('cairn node list')}`
 }

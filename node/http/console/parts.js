@@ -1,6 +1,7 @@
 // What several pages are made of.
 import {count, many, plain, time} from './format.js'
 import {html} from './html.js'
+import {seesOnlySome} from './rights.js'
 import {linkWith, on, place, toast, use} from './view.js'
 
 export const PAGE = 50
@@ -46,6 +47,7 @@ export const topicLink = name => html`<a href="#/topics/${encodeURIComponent(nam
 export const commas = items => items.map((item, i) => [i > 0 && ', ', item])
 export const empty = (title, text, command) =>
   html`<div class="panel center"><b>${title}</b><p class="soft">${text}</p>${command && html`<p><code>${command}</code></p>`}</div>`
+export const noneVisible = noun => seesOnlySome() && empty(`No visible ${noun}s`, `You see only the ${noun}s that you have a permission for.`)
 export const bones = html`<div class="panel" role="img" aria-label="Loading">${Array(3).fill(html`<i class="bone"></i>`)}</div>`
 
 export function problem({error, data, at}) {
@@ -105,6 +107,9 @@ export function pager(total) {
     ${end < total && html`<a href="${linkWith({skip: end})}">Next</a>`}</nav>`
 }
 
+// What was typed into filter(). Neither its case nor blanks around it matter.
+export const sought = () => place().q.find?.trim().toLowerCase() ?? ''
+
 export function filter(label) {
   const apply = on(({find}) => history.replaceState(null, '', linkWith({find, skip: null})))
   return html`<form class="apart" role="search" data-input="${apply}" data-submit="${apply}"><input name="find" size="32"
@@ -113,8 +118,9 @@ export function filter(label) {
 
 // A page for a list that the API returns whole. The filter looks at text(item).
 export function listPage(noun, answer, all, [label, text], buttons, columns, command, intro) {
-  const find = place().q.find?.trim() ?? ''
-  const title = noun[0].toUpperCase() + noun.slice(1) + 's', items = all?.filter(item => text(item).toLowerCase().includes(find.toLowerCase()))
+  const find = sought()
+  const title = noun[0].toUpperCase() + noun.slice(1) + 's', items = all?.filter(item => text(item).toLowerCase().includes(find))
   return html`${head(title, answer, () => many(items.length, noun) + '.', buttons)}${intro}${filter(label + ' contains')}${silent(answer)}
-    ${loaded(answer, () => items.length ? paged(title, columns, items) : empty(`No ${find && 'matching '}${noun}s`))}${same('cairn ' + command)}`
+    ${loaded(answer, () => items.length ? paged(title, columns, items)
+      : find ? empty(`No matching ${noun}s`) : noneVisible(noun) || empty(`No ${noun}s`))}${same('cairn ' + command)}`
 }

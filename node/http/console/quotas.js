@@ -12,6 +12,8 @@ const label = q => `${whose(q)} --${q.quota}`
 const isRate = ({quota = KINDS[0][0]}) => /^(produce|consume)$/.test(quota)
 const limit = q => isRate(q) ? rate(q.value) : Number.isInteger(q.value) ? count(q.value) : q.value
 
+const present = async quota => (await get('quotas')).quotas.find(q => label(q) === label(quota))
+
 const edit = old => change({
   title: old ? 'Edit quota: ' + label(old) : 'Create quota',
   verb: 'Save',
@@ -24,7 +26,7 @@ const edit = old => change({
     quota.value = isRate(quota) && isNaN(v.value) ? parseSize(v.value) : +v.value
     if (!(quota.value > 0)) return {obstacle: 'The limit must be a number above 0. To lift a quota, delete it.'}
     if (!whose(quota)) return {obstacle: 'Name a user, a client ID or an address.'}
-    const now = (await get('quotas')).quotas.find(q => label(q) === label(quota))
+    const now = await present(quota)
     if (!old && now) return {obstacle: `This quota already exists, with a limit of ${limit(now)}. Edit it in the list.`}
     if (old && !now) return {obstacle: 'This quota has been deleted.'}
     return {identity: `limit ${now?.value}`, facts: [['Limit on each node', [now && `${limit(now)} → `, limit(quota)]]],
@@ -35,7 +37,12 @@ const edit = old => change({
 const deleteQuota = q => change({
   title: 'Delete quota: ' + label(q),
   verb: 'Delete',
-  preview: async () => ({command: command(q, 'none'), run: () => post('quotas/delete', q).then(() => 'Deleted the quota.')}),
+  async preview() {
+    const now = await present(q)
+    if (!now) return {obstacle: 'This quota has been deleted.'}
+    return {identity: `limit ${now.value}`, facts: [['Limit on each node', limit(now)]], command: command(q, 'none'),
+      run: () => post('quotas/delete', now).then(() => 'Deleted the quota.')}
+  },
 })
 
 export function quotas() {

@@ -1,5 +1,5 @@
 // Starts a rebalance, and shows and controls the reassignments, whoever has begun them.
-import {button, bytes, change, clusterConfig, count, dot, get, html, many, note, paged, paging, post, rate, seconds, sizeField, textOf, use, word} from './common.js'
+import {button, byTopic, bytes, change, count, dot, get, html, many, note, paged, paging, post, rate, seconds, sizeField, textOf, use, word} from './common.js'
 import {forecast} from './forecast.js'
 import {needsOnCluster} from './rights.js'
 
@@ -10,10 +10,10 @@ const EXEMPT = 'Repairs, self-healing and decommissions continue.'
 
 export const useMoves = () => use(`survey?moving=true&${paging()}`)
 
-function topicsOf(partitions) {
-  const topics = [...new Set(partitions.map(p => p.topic))]
-  return topics.length && ['Topics', topics.slice(0, NAMED_MAX).join(', ') + (topics.length > NAMED_MAX ? ` and ${topics.length - NAMED_MAX} more` : '')]
-}
+const hasPause = findings => findings.some(f => f.code === 'moves_paused')
+// It varies, because the throttle lets the end of each copy pass at once.
+const duration = plan => 'About ' + [...new Set([plan.seconds_min, plan.seconds].map(seconds))].join(' to ')
+const topicsOf = partitions => partitions.length && ['Topics', byTopic(partitions)]
 
 // Returns the results that are errors. Each goal names a revision, so a partition that has changed since the preview is left alone.
 async function send(goals) {
@@ -26,13 +26,13 @@ export const rebalance = () => change({
   title: 'Rebalance replicas across nodes',
   verb: 'Start',
   async preview() {
-    const [plan, status, paused, exempt] = await Promise.all([get('rebalance'), get('status'), ...['moves.paused', 'copy.unthrottled.bytes'].map(clusterConfig)])
-    const {moves} = plan
-    const warning = [paused === 'true' && 'Moves are paused, so these will wait until you resume them.', ...plan.warnings ?? [], plan.left_out > 0 && `Skipped (moving or under-replicated): ${many(plan.left_out, 'partition')}.`]
+    const [plan, status, check] = await Promise.all([get('rebalance'), get('status'), get('check')])
+    const {moves} = plan, paused = hasPause(check.findings)
+    const warning = [paused && 'Moves are paused, so these will wait until you resume them.', ...plan.warnings ?? [], plan.left_out > 0 && `Skipped (moving or under-replicated): ${many(plan.left_out, 'partition')}.`]
       .filter(Boolean).join(' ')
     return {
-      facts: [['Moves', count(moves.length)], ['Bytes moved', `${bytes(plan.bytes)}, in up to ${seconds(plan.seconds)}`],
-        exempt && moves.length && ['Not throttled', `The last ${bytes(+exempt)} of each copy, and so all of a smaller partition`], topicsOf(moves),
+      facts: [['Moves', count(moves.length)], ['Bytes moved', bytes(plan.bytes)],
+        moves.length && ['Time', duration(plan) + (paused ? ', after you resume the moves' : '')], topicsOf(moves),
         moves.length && ['Reasons', [...new Set(moves.map(m => m.reason))].join(', ')],
         plan.unmet.length && ['Goals not met', plan.unmet.slice(0, NAMED_MAX).map(u => u.text).join(' ')],
         plan.unfinished && ['Afterwards', 'Rebalance again: further moves need the space that these free.']],
@@ -113,7 +113,7 @@ const cancel = () => change({
 
 // A pause and a throttle outlast the moves, so their controls do not depend on any.
 export function reassignments({data, total}) {
-  const findings = use('check').data?.findings ?? [], isPaused = findings.some(f => f.code === 'moves_paused')
+  const findings = use('check').data?.findings ?? [], isPaused = hasPause(findings)
   const throttled = findings.find(f => f.code === 'copy_throttled')
   return html`<div class="row bottom"><h2>Reassignments</h2><div class="row sp controls">
       ${button(isPaused ? 'Resume…' : 'Pause…', needsOnCluster('alter-configs', isPaused ? resume : pause))}

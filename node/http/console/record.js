@@ -1,6 +1,6 @@
 // One record: its readable form, and beside it the bytes as they are.
-import {bones, button, bytes, bytesOf, count, exactTime, facts, go, hex, html, keep, many, none, note, offsetAt, post, pretty, redraw, search, sentences,
-  textOf, time, toast, toggle} from './common.js'
+import {bones, button, bytes, bytesOf, count, facts, go, hex, html, keep, many, none, note, post, pretty, redraw, search, sentences,
+  textOf, time, timeWithOffset, toast, toggle} from './common.js'
 import {FORMATS} from './decode.js'
 import {resend} from './produce.js'
 import {save} from './search.js'
@@ -122,7 +122,7 @@ export function record(row, q, close) {
   const state = keep(`record ${row.topic} ${row.partition} ${row.offset} ${row.avro_bytes} ${row.uncommitted}`, () => load(row))
   const attempt = action => () => action(row).catch(error => toast(error.message + '.'))
   return html`<section class="panel pad" tabindex="-1" aria-label="Record"><h2>Partition ${row.partition}, offset ${row.offset}</h2>
-    <p class="soft">${state.raw && `${exactTime(state.raw.timestamp_ms)} ${offsetAt(state.raw.timestamp_ms)}`}</p>
+    <p class="soft">${state.raw && timeWithOffset(state.raw.timestamp_ms)}</p>
     <div class="row apart">${button('Copy value', attempt(copy))}${button('Download', attempt(download))}
     ${button('Resend…', needs('write', 'topic', '', attempt(again)))}${button('Close', close, 'sp')}</div>
     ${note(state.error?.message, 'bad')}${note(state.readable?.warnings[0]?.replace(/^.*?offset \d+:/, 'Not decoded:').concat('.'))}

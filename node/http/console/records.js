@@ -1,6 +1,6 @@
 // The records of a topic. The conditions stand in the address, so a search can be sent to somebody.
 import {NUMBER, TIME, bones, button, changes, column, count, draw, empty, exactTime, field, go, html, keep, many, note, on, query, same, select, table,
-  time, toggle, word, zone} from './common.js'
+  time, timeValue, toggle, word, zone} from './common.js'
 import {FORMATS} from './decode.js'
 import {fieldColumns, wantsFields} from './fields.js'
 import {avroBytes, cell, record} from './record.js'
@@ -13,23 +13,27 @@ const CONDITIONS = [['key', 'Key', 'key'], ['value_contains', 'Value contains', 
   ['until_ms', `Until, ${zone}`, 'until', TIME], ['partition', 'Partition', 'partition', NUMBER],
   ['from_offset', 'From offset', 'from', NUMBER], ['before_offset', 'Before offset', 'before', html`type="number" min="1"`]]
 let round = 0 // pressing Search begins anew, also with the same conditions
+let changesSeen = 0
 
 const command = (name, q) => [`cairn consume --topic ${word(name)} --schema`,
   ...CONDITIONS.map(([key, , option, kind]) => q[key] && `--${option} ${word(kind === TIME ? new Date(+q[key]).toJSON() : q[key])}`),
   q.avro_bytes && `--avro-bytes ${word(q.avro_bytes)}`, q.uncommitted && '--uncommitted', q.follow ? '--follow' : !q.oldest_first && '--newest-first'].filter(Boolean).join(' ')
 
-function submit(values) {
-  for (const key of ['since_ms', 'until_ms']) values[key] &&= Math.max(1, +new Date(values[key]))
+// A time that was not edited keeps its instant, because its text can name two.
+const instant = (text, before) => before && +new Date(text) === +new Date(timeValue(+before)) ? before : Math.max(1, +new Date(text))
+
+function submit(values, q) {
+  for (const key of ['since_ms', 'until_ms']) values[key] &&= instant(values[key], q[key])
   round++
   go({...values, record: null})
 }
 
 function form(q, {hasHidden, hasGuessed}, exportAll) {
-  const input = ([key, label, , kind]) => field(label, key, kind === TIME && q[key] ? time(+q[key]).replace(' ', 'T') : q[key], kind)
+  const input = ([key, label, , kind]) => field(label, key, kind === TIME && q[key] ? timeValue(+q[key]) : q[key], kind)
   const flip = (text, key) => toggle(text, q[key], () => go({follow: null, oldest_first: null, [key]: q[key] ? null : true}))
   const more = CONDITIONS.slice(3)
   const isOpen = more.some(([key]) => q[key]) || q.key_format || q.value_format
-  return html`<form role="search" class="search" data-submit="${on(submit)}"><div class="fields whole">${CONDITIONS.slice(0, 3).map(input)}
+  return html`<form role="search" class="search" data-submit="${on(values => submit(values, q))}"><div class="fields whole">${CONDITIONS.slice(0, 3).map(input)}
       ${field('Fields as columns', 'columns', q.columns, html`placeholder="status, customer.id"`)}</div>
     <details ${isOpen && 'open'}><summary>More filters and formats</summary><div class="fields">${more.map(input)}</div>${formats(q)}</details>
     <div class="row"><button class="go">Search</button>${flip('Oldest first', 'oldest_first')}${flip('Follow', 'follow')}
@@ -43,9 +47,9 @@ const formats = q => html`<div class="fields" data-input="${on(({key_format, val
 function howFar({progress: p, request, running, found, rows}, verb) {
   if (!p) return running ? 'Searching…' : 'No records scanned.'
   const reach = p.time_ms == null ? '' : `, ${request.oldest_first || request.follow ? 'up' : 'back'} to ${time(p.time_ms)}`
-  const records = many(p.total, request.follow ? 'new record' : 'record') + (p.unreachable.length ? ' on online partitions' : '')
+  const offsets = many(p.total, request.follow ? 'new offset' : 'offset') + (p.unreachable.length ? ' on online partitions' : '')
   return html`<b>${count(found)} ${verb}${found > rows?.length && `, the last ${rows.length} shown`}.</b>
-    Scanned ${p.done ? 'all' : count(p.looked) + ' of'} ${records}${reach}${p.key_partition && ", so far only in the key's partition"}.`
+    Scanned ${p.done ? 'all' : count(p.looked) + ' of'} ${offsets}${reach}${p.key_partition && ", so far only in the key's partition"}.`
 }
 
 const goOn = run => !run.progress?.done && (run.running ? button('Stop', () => run.stop()) : button('Continue', () => run.go()))
@@ -99,10 +103,12 @@ export function records({id, name, q, readOnly, newest}) {
   const given = CONDITIONS.filter(([key]) => q[key]).map(([key]) => [key, q[key]])
   const request = {...Object.fromEntries(given), ...q.avro_bytes && {avro_bytes: q.avro_bytes}, schema: true, uncommitted: !!q.uncommitted, oldest_first: !!q.oldest_first}, key = `${id} ${query({...q, record: null, sort: null, desc: null, key_format: null, value_format: null})} ${round}`
   const showsNewest = !given.length && !q.oldest_first && !q.follow
-  const search = keep(`search ${key} ${showsNewest && changes.made}`,
+  // A change repeats the search, but not under somebody who is resending the records that it has found.
+  if (showsNewest || !q.record) changesSeen = changes.made
+  const search = keep(`search ${key} ${!q.follow && changesSeen}`,
     () => Object.assign(new Search(id, request, !!q.follow, wantsFields(q)), {hasConditions: given.length > 0}))
   search.newest ??= newest
-  const isOutdated = showsNewest && newest > Math.max(search.newest, search.rows[0]?.timestamp_ms ?? 0)
+  const isOutdated = !q.follow && newest > Math.max(search.newest, ...search.rows.map(r => r.timestamp_ms))
   const saving = search.exports && keep(`export ${key} ${search.exports}`, () => {
     const run = new Export(id, request)
     run.go()
@@ -111,6 +117,6 @@ export function records({id, name, q, readOnly, newest}) {
   const hasHidden = search.progress?.warnings.some(text => text.includes('--uncommitted'))
   const hasGuessed = [search, saving].some(run => run?.progress?.warnings.some(text => text.includes('--avro-bytes')))
   return html`${form(q, {hasHidden, hasGuessed}, () => { search.exports = (search.exports ?? 0) + 1 })}<div>${saving && status(saving, 'exported')}</div>
-    ${note(isOutdated && html`Newer records have arrived. ${button('Show them', () => round++)}`, 'info')}
+    ${note(isOutdated && html`Newer records have arrived. ${button(showsNewest ? 'Show them' : 'Search again', () => round++)}`, 'info')}
     ${status(search, 'found')}<div>${results(search, name, q, readOnly)}</div>${same(command(name, q))}`
 }

@@ -36,9 +36,10 @@ const setLevel = ({id, name}, now) => change({
   preview: async v => ({run: () => send('PUT', 'registry/config/' + id, v).then(() => `Compatibility is ${v.compatibility}.`)}),
 })
 
-const deleteSubject = ({id, name}) => erase('subject', name, 'registry/subjects/' + id, 'schema', async () => ({
-  facts: [['Versions', (await get(`registry/subjects/${id}/versions`)).join(', ')], ['Soft delete', 'Consumers can still fetch the schemas by ID']],
-}))
+const deleteSubject = ({id, name}) => erase('subject', name, 'registry/subjects/' + id, 'schema', async () => {
+  const versions = (await get(`registry/subjects/${id}/versions`)).join(', ')
+  return {identity: versions, facts: [['Versions', versions], ['Soft delete', 'Consumers can still fetch the schemas by ID']]}
+})
 
 export function schemas() {
   const answer = use('registry/subjects', 5000)

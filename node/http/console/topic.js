@@ -1,8 +1,8 @@
 // One topic: its tabs, and the changes to it.
 import {actions, bones, button, bytes, bytesOf, change, clusterConfig, column, commas, configValue, count, dot, editActions, empty, erase, field, figure, get, head, hex, html,
-  loaded, many, none, note, paged, paging, perSecond, period, post, rate, same, seconds, sentences, sum, table, textOf, time, use, useActivity,
+  loaded, many, none, note, paged, paging, perSecond, period, post, rate, same, seconds, sentences, sum, table, textOf, time, unknown, upTo, use, useActivity,
   useHistory, word, zone} from './common.js'
-import {deadLetters} from './dead.js'
+import {deadLetters, openLetters} from './dead.js'
 import {deletedTopics} from './deleted.js'
 import {groupList, offsetsAt} from './groups.js'
 import {produce} from './produce.js'
@@ -20,12 +20,6 @@ function unfinished({lag, dead_letters: letters}) {
   return parts.length ? ` (${parts.join(', ')})` : ''
 }
 
-// A group does not read its dead-letter topic.
-async function openLetters(name) {
-  const [group] = name.startsWith('dlq.') ? (await get('activity/groups?name=' + name.slice('dlq.'.length))).groups : []
-  return group && ['Open dead letters', count(group.dead_letters)]
-}
-
 async function undeleteDeadline() {
   const ms = await clusterConfig('deleted.topic.retention.ms')
   return ms && ['Undelete', +ms ? `Possible for ${seconds(ms / 1000)}, unless the space is needed earlier` : 'Not possible']
@@ -39,7 +33,7 @@ async function readers(id) {
 
 const deleteTopic = ({id, name}) => erase('topic', name, 'topics/' + id, 'topic', async () => {
   const t = await figuresOf(id)
-  return {identity: t.id, facts: [['Records', total(t, 'records', count)], ['Size', size(t)], ['Bytes in', total(t, 'bytes_per_s', rate)],
+  return {identity: t.id, facts: [['Deleted', t.records == null ? unknown : upTo(t.records)], ['Size', size(t)], ['Bytes in', total(t, 'bytes_per_s', rate)],
     await readers(id), await openLetters(name), await undeleteDeadline()]}
 }, '#/topics')
 
@@ -51,7 +45,8 @@ const purge = ({id, name}) => change({
     const [starts, ends] = await Promise.all([offsetsAt(id, -2), offsetsAt(id, -1)])
     return {
       identity: (await figuresOf(id)).id,
-      facts: [['Records', count(sum(ends, n => n) - sum(starts, n => n))], await readers(id), await openLetters(name)],
+      facts: [['Deleted', upTo(sum(ends, n => n) - sum(starts, n => n))], await readers(id), await openLetters(name),
+        ['Undelete', 'Not possible']],
       confirm: name,
       command: `cairn topic delete-records ${word(name)} --all`,
       run: () => post(`topics/${id}/records/delete`, {before: ends.map((offset, partition) => ({partition, offset}))}).then(() => `Emptied "${name}".`),
@@ -83,18 +78,19 @@ export async function amount(id, {retention_ms, retention_bytes, tiered, by_time
   return `Up to ${many(records, 'record')} now${unanswered ? '; possibly more, because some leaders have not answered' : ''}`
 }
 
-const configure = ({id, name}, {key, value: now, source}, resets) => change({
+const configure = ({id, name}, {key, value: old, source}, resets) => change({
   title: `Edit ${key} of "${name}"`,
   verb: 'Save',
-  values: {value: source === 'topic' && !resets ? now : ''},
+  values: {value: source === 'topic' && !resets ? old : ''},
   fields: v => field('Value', 'value', v.value, html`placeholder="default"`),
   async preview(v) {
-    const value = v.value.trim()
-    if (value === (source === 'topic' ? now : '')) return {}
+    const {value} = v, t = await get(`topics/${id}?limit=1`), now = t.effective_configs.find(c => c.key === key)
+    if (value === (now.source === 'topic' ? now.value : '')) return {}
     const configs = {[key]: value}, {losses: [loss], warnings} = await post(`topics/${id}/configs`, {configs, validate_only: true})
     return {
-      facts: [[key, `${now} → ${value || 'default'}`], loss ? ['Effect', `This change ${loss.text}`] : ['Deleted', 'Nothing'],
-        ...loss?.deletes ? [['Deleted', await amount(id, loss)]] : [], await readers(id)],
+      identity: `${t.id} ${now.value} ${loss?.text}`,
+      facts: [[key, `${now.value} → ${value || 'default'}`], loss ? ['Effect', `This change ${loss.text}`] : ['Deleted', 'Nothing'],
+        ...loss?.deletes ? [['Deleted', await amount(id, loss)], await openLetters(name)] : [], await readers(id)],
       warning: sentences(warnings),
       confirm: loss && name,
       command: `cairn topic alter ${word(name)} --config ${word(`${key}=${value}`)}${loss ? ' --yes' : ''}`,
@@ -116,11 +112,13 @@ const TIERED = [column('Local', 'n', 'bytes', bytes), ['Remote', 'n', p => bytes
 
 function held(name, hold) {
   if (!hold) return null
-  return html`<div class="apart">${[note(html`The partitions from ${hold.first_partition} on are held, with ${many(hold.held_records, 'record')}. Waiting for ${textOf(hold, 'waits_for')}.
+  return html`<div class="apart">${[note(html`The partitions of ${name} from ${hold.first_partition} on are held, with ${upTo(hold.held_records).toLowerCase()}. Waiting for ${textOf(hold, 'waits_for')}.
     ${hold.deleted_records > 0 && `${many(hold.deleted_records, 'held record')} deleted.`}
     To give up the order of moved keys: <code>cairn topic alter ${word(name)} --release</code>`, 'info'),
   hold.groups.length > 0 && table('Awaited groups', [['Group', '', g => textOf(g, 'group') || none('hidden')], column('Records to finish', 'n', 'lag', count)], hold.groups)]}</div>`
 }
+
+export const holdOf = name => held(name, use(`topics/${encodeURIComponent(name)}?limit=1`).data?.hold)
 
 function partitions({id, name}) {
   const answer = use(`topics/${id}?${paging()}`), nodes = use('status').data?.nodes
@@ -169,7 +167,7 @@ function sentence({topics: [t]}) {
   if (!t) return 'This topic does not exist, or you are not authorized to describe it.'
   const leaders = t.records == null && dot('error', `${count(t.measured)} of ${many(t.partitions, 'partition')} have a reachable leader. `)
   const sums = t.partial ?? t
-  return [leaders, sums.records != null && html`${t.partial && 'These have: '}${t.compacted && 'Up to '}${many(sums.records, 'record')}
+  return [leaders, sums.records != null && html`${t.partial && 'In these: '}<span title="Transaction markers, and aborted and compacted records, count too">${upTo(sums.records)}</span>
     (${size(sums)})${!t.partial && ' in ' + many(t.partitions, 'partition')}.
     In: ${perSecond(sums.records_per_s)} records/s, ${rate(sums.bytes_per_s)}. Retention: ${retention(t)}.`]
 }
@@ -184,7 +182,7 @@ export function topic(at) {
   const tabs = TABS.slice(unread ? 1 : 0), tabOf = name => tabs.find(([tab]) => tab === name)
   const [current, , content] = tabOf(at.tab) ?? tabOf('') ?? tabOf('partitions')
   return html`${head([at.name, tag(t)], answer, sentence, t && !readOnly && button('Produce…', needs('write', 'topic', at.name, () => produce(at))))}${note(readOnly && whyReadOnly(t), 'info')}
-    ${note(t && unread && 'The records are hidden. ' + unread.denied, 'info')}<div>${t && held(at.name, use(`topics/${at.id}?limit=1`).data?.hold)}</div>
+    ${note(t && unread && 'The records are hidden. ' + unread.denied, 'info')}<div>${t && holdOf(at.name)}</div>
     <nav class="tabs" aria-label="Topic">${tabs.filter(([tab]) => tab !== 'schedule' || t?.is_schedule).map(([tab, title]) =>
     html`<a href="#/topics/${at.id}/${tab}" ${tab === current && html`aria-current="page"`}>${title}</a>`)}</nav>
     ${answer.data?.total === 0 ? [empty('Topic not found', 'To create it:', 'cairn topic create ' + word(at.name)), deletedTopics(name => name === at.name)]

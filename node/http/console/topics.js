@@ -1,8 +1,8 @@
 // The list of topics.
 import {atLeast, button, bytes, change, chart, column, count, durationField, empty, field, filter, go, head, html, loaded, many, none, note, onPage, pager,
-  parseDuration, parseSize, perSecond, post, query, rate, same, seconds, select, sentences, sizeField, table, time, toggle, topicLink, unknown, use, useActivity, word, zone} from './common.js'
+  noneVisible, perSecond, post, query, rate, same, seconds, select, sentences, sizeField, sought, table, time, toggle, topicLink, unknown, use, useActivity, withUnit, word, zone} from './common.js'
 import {deletedTopics} from './deleted.js'
-import {needs, needsOnCluster, seesOnlySome} from './rights.js'
+import {needs, needsOnCluster} from './rights.js'
 
 export const retention = t => t.configs_hidden ? unknown : [t.compacted && 'compacted', t.retention_ms != null && seconds(t.retention_ms / 1000),
   t.retention_bytes != null && `${bytes(t.retention_bytes)} per partition`].filter(Boolean).join(', ') || 'unlimited'
@@ -14,7 +14,6 @@ export const tag = t => [t?.is_schedule && 'schedule', t?.read_only && (t.mirror
   .map(text => text && html` <small class="tag">${text}</small>`)
 
 const DEFAULT = html`placeholder="default"`
-const limit = (text, parse, bare) => text && String(text === '-1' ? -1 : parse(text, bare))
 
 const create = () => change({
   title: 'Create topic',
@@ -26,7 +25,7 @@ const create = () => change({
     v.policy !== 'compact' && [durationField('Retention in days (-1: unlimited)', 'days', v.days, DEFAULT),
       sizeField('Retention in GB per partition', 'gb', v.gb, DEFAULT)]],
   async preview({name, partitions, replication, policy, days, gb}) {
-    const limits = policy === 'compact' ? [] : [['retention.ms', limit(days, parseDuration, 864e5)], ['retention.bytes', limit(gb, parseSize, 1e9)]]
+    const limits = policy === 'compact' ? [] : [['retention.ms', withUnit(days, 'd')], ['retention.bytes', withUnit(gb, 'GB')]]
     const configs = [['cleanup.policy', policy], ...limits].filter(([, value]) => value)
     const request = {name, partitions: +partitions, replication: +replication, configs: Object.fromEntries(configs)}
     if (!name) return {}
@@ -34,7 +33,7 @@ const create = () => change({
     return {
       warning: request.replication === 1 ? 'With one replica, a partition goes offline when its node fails.' : sentences(warnings),
       command: `cairn topic create ${word(name)} --partitions ${request.partitions}${replication && ` --replicas ${+replication}`}${
-        configs.map(pair => ' --config ' + pair.join('=')).join('')}`,
+        configs.map(pair => ' --config ' + word(pair.join('='))).join('')}`,
       run: () => post('topics', request).then(() => `Created "${name}".`),
     }
   },
@@ -65,14 +64,13 @@ function withoutInternal(answer) {
 }
 
 export function topics({q}) {
-  const all = useActivity('topics', query({contains: q.find}), q.hide_internal), answer = q.hide_internal ? withoutInternal(all) : all
+  const all = useActivity('topics', query({contains: sought()}), q.hide_internal), answer = q.hide_internal ? withoutInternal(all) : all
   const offline = all.data?.topics.filter(t => t.measured < t.partitions).length
   return html`${head('Topics', answer, data => many(data.total, q.find ? 'matching topic' : 'topic') + (data.hidden ? `, and ${count(data.hidden)} hidden.` : '.'), button('Create…', needsOnCluster('create', create).denied ? needs('create', 'topic', '', create) : create))}
     <div class="row">${filter('Name contains')}<div class="apart">${
       toggle('Hide internal topics', q.hide_internal, () => go({hide_internal: q.hide_internal ? null : true, skip: null}))}</div></div>
     ${note(offline > 0 && html`Partitions of ${many(offline, 'topic')} have no reachable leader. See the <a href="#/">overview</a>.`, 'bad')}
     ${loaded(answer, data => data.total ? list(data) : q.find || data.hidden ? empty('No matching topics')
-      : seesOnlySome() ? empty('No visible topics', 'You see only the topics that you have a permission for.')
-      : empty('No topics yet', 'Create one here, or with the CLI:', 'cairn topic create orders --partitions 6'))}
-    ${deletedTopics(name => name.toLowerCase().includes(q.find?.toLowerCase() ?? ''))}${same('cairn topic list')}`
+      : noneVisible('topic') || empty('No topics yet', 'Create one here, or with the CLI:', 'cairn topic create orders --partitions 6'))}
+    ${deletedTopics(name => name.toLowerCase().includes(sought()))}${same('cairn topic list')}`
 }

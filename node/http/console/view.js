@@ -60,7 +60,8 @@ class Answer {
   }
 }
 
-export const use = (path, every = EVERY_MS, body) => keep(path + JSON.stringify(body), () => new Answer(path, every, body))
+// With another `version`, the earlier answer is dropped.
+export const use = (path, every = EVERY_MS, body, version) => keep(path + JSON.stringify([body, version]), () => new Answer(path, every, body))
 export const changes = {made: 0} // from this page. It is a part of the key of whatever does not ask again by itself.
 export const refresh = () => used.forEach(entry => entry.value.ask?.())
 export const isLoading = () => [...used.values()].some(({value, shown}) =>

@@ -1,19 +1,9 @@
 // What the loss of a node or a rack would do.
-import {bytes, change, clusterConfig, count, get, html, many, note, rate, seconds, select, word} from './common.js'
+import {byTopic, bytes, change, clusterConfig, count, get, html, many, note, rate, seconds, select, word} from './common.js'
 import {forecast} from './forecast.js'
 
-const NAMED_MAX = 8
-
-// By topic, and the internal ones last.
-function named(partitions) {
-  const topics = [...Map.groupBy(partitions, p => p.topic)].sort(([a], [b]) => a.startsWith('__') - b.startsWith('__'))
-  return !topics.length ? 'None' : `${many(partitions.length, 'partition')}: ` +
-    topics.slice(0, NAMED_MAX).map(([topic, all]) => all.length > 1 ? `${topic} (${count(all.length)})` : `${topic}/${all[0].partition}`).join(', ') +
-    (topics.length > NAMED_MAX ? ` and ${many(topics.length - NAMED_MAX, 'more topic')}` : '')
-}
-
 function factsOf({offline_partitions, no_spare_partitions, metadata_quorum, healing, busiest}, afterMs) {
-  return [['Offline', named(offline_partitions)], ['Without a spare replica', named(no_spare_partitions)],
+  return [['Offline', byTopic(offline_partitions)], ['Without a spare replica', byTopic(no_spare_partitions)],
     !metadata_quorum && ['Metadata', 'The metadata group loses its quorum, so nothing is healed.'],
     healing.copies && ['Healing copies', `${many(healing.copies, 'replica')} with ${bytes(healing.bytes)}, in about ${seconds(healing.seconds)}`],
     healing.copies && ['Healing begins', healing.waits ? `After you decommission the nodes: ${healing.waits}.`

@@ -184,6 +184,7 @@ static void a_setting_takes_the_unit_of_its_name(void **state)
     static const char *const converted[][3] = {{"retention.ms", "2m", "120000"},
                                                {"retention.bytes", "2m", "2097152"},
                                                {"linger_ms", "1s", "1000"},
+                                               {"group.a.lag.objective.seconds", "5m", "300"},
                                                {"offsets.retention.minutes", "7d", "10080"},
                                                {"copy.max.bytes.per.second", "50MB", "50000000"}};
     static const char *const left_alone[][2] = {
