@@ -108,6 +108,8 @@ struct point_expiry {
     int64_t borrowing_ms; /* ... and its time */
 };
 
+#define POINT_GUARD(name) CAIRN__BUCKET__PORT_GUARD__PORT_GUARD_##name
+
 struct point {
     struct object_ref self;
     /* From the footer. */
@@ -116,6 +118,7 @@ struct point {
     int64_t age_ms;               /* node/fsm/age.h, counted from point to point */
     bool complete;                /* no row is stale */
     uint32_t cluster_version;
+    Cairn__Bucket__PortGuard port_guard;
     uint64_t oldest;            /* points with lower numbers have expired */
     struct object_ref previous; /* zeroed: it is the first */
     struct object_ref *packs;   /* a group's entries follow each other in this order */

@@ -109,6 +109,7 @@ int point_from_footer(const struct object_ref *ref, const Cairn__Bucket__Footer 
     point->age_ms = footer->point->age_ms;
     point->complete = footer->point->complete;
     point->cluster_version = footer->point->cluster_version;
+    point->port_guard = footer->point->port_guard;
     point->oldest = footer->point->oldest;
     point->packs = packs;
     point->n_packs = footer->n_references;

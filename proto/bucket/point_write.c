@@ -205,5 +205,6 @@ int point_encode(const struct uuid *cluster, struct point *point, const struct c
     head.previous = object_ref_encode(&point->previous, &previous);
     head.oldest = point->oldest;
     head.cluster_version = point->cluster_version;
+    head.port_guard = point->port_guard;
     return object_writer_finish(&w, &fields, out, &point->self);
 }

@@ -108,6 +108,15 @@ def required_logins_bring_acls(env, old, url):
         as_user(new, "billing").run("consume salaries", says="100")
 
 
+def source_without_users_protects(env, old, url):
+    """Its clients have certificates or tokens, so only the restore point shows that it was closed."""
+    old.until("backup now")
+    with Cluster.started(env.build_dir, nodes=1, config=CONFIG) as target:
+        new = Cairn(target)
+        through_socket(new).run(f"restore --from {url}", says="required authentication, and so will this cluster")
+        new.run("consume salaries", 1, "requires authentication")
+
+
 def guarded_source_protects(env):
     """The source has no security config. It requires logins only because its HTTP port is on the network."""
     if not own_network():
@@ -122,17 +131,18 @@ def guarded_source_protects(env):
         subprocess.run([old.program, "cluster", "cert", "--dir", f"{source.dir}/ca", "--node=1=127.0.0.1"], check=True)
         node.start(["--tls.dir=ca/node-1"])
         url = Path(source.dir, "bucket").as_uri()
-        create_users(old)
-        old.run("topic create salaries -p 1")
+        old.until("topic create salaries -p 1")
         old.run("produce salaries", stdin="100\n")
+        old.run(f"config alter bucket.url={url} backup.pause.max.ms=5000")
+        source_without_users_protects(env, old, url)
+        create_users(old)
         old.run("acl allow billing --read salaries")
         old.run("acl deny intern --read salaries")
-        old.run(f"config alter bucket.url={url} backup.pause.max.ms=5000")
         old.until("backup now")
 
         new.run(f"restore --from {url} --topic salaries", 1, "config alter authentication=required")
         admin = through_socket(new)
-        admin.run(f"restore --from {url}", says="this cluster will require logins")
+        admin.run(f"restore --from {url}", says="required authentication, and so will this cluster")
         new.run("consume salaries", 1, "requires authentication")
         as_user(new, "billing").run("consume salaries", says="100")
         as_user(new, "billing").run("topic create more", 1, "not authorized")

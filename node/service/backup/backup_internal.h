@@ -61,6 +61,7 @@ struct backup_run {
     uint64_t attempt;
     Cairn__Backup__Step step;
     bool unconfirmed;
+    bool has_guarded_port;       /* on some node */
     char void_text[ERRMSG_SIZE]; /* not empty: the attempt is void */
     struct point_commit *commits;
     size_t n_commits;

@@ -365,6 +365,7 @@ static int draft_point(struct task *t, uint64_t number)
     point->self.name.point = number;
     point->time_ms = service_wall_ms(l->service);
     point->cluster_version = metadata_fsm_version(m);
+    point->port_guard = run->has_guarded_port ? POINT_GUARD(SOME) : POINT_GUARD(NONE);
     point->commits = run->commits;
     point->n_commits = run->n_commits;
     run->commits = NULL;

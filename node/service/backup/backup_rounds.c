@@ -83,10 +83,14 @@ static void add_member(struct task *t, uint32_t node, uint32_t shard);
 /* A shard that does not respond before the pause is left out, so it cannot make the pause run out. */
 static void prepare_responded(struct task *t, struct peer_response *r)
 {
+    struct backup_run *run = t->state;
     struct backup_member *member = r->data;
     const BackupResponse *response = r->message;
 
     member->active = r->error == 0;
+    if (response != NULL && response->has_guarded_port) {
+        run->has_guarded_port = true;
+    }
     backup_member_note_stats(member, response);
     for (uint32_t i = 1; response != NULL && member->shard == 0 && i < response->shards && i < SHARDS_MAX; i++) {
         add_member(t, member->node, i);

@@ -1,6 +1,7 @@
 /* What every node does for backups: it passes the leader's requests to its shards, and tells them the interval. */
 #include <stdlib.h>
 
+#include "node/cluster/ports.h"
 #include "node/service/backup/backup_internal.h"
 #include "node/service/backup/key_survey.h"
 #include "node/service/backup/space_plan.h"
@@ -57,6 +58,16 @@ static bool find_key(struct task *t, const Cairn__Backup__Order *order, struct b
     return rv == 0;
 }
 
+static bool has_guarded_port(const struct service *s)
+{
+    for (unsigned i = 0; i < PORT_PEERS; i++) {
+        if (cluster_port(service_cluster(s), i)->guarded) {
+            return true;
+        }
+    }
+    return false;
+}
+
 static void pass_to_shard(struct task *t, const BackupRequest *request)
 {
     struct backup_op *op = task_own(t, task_alloc(t, 1, sizeof *op), release_response);
@@ -65,6 +76,7 @@ static void pass_to_shard(struct task *t, const BackupRequest *request)
         return;
     }
     op->ask = request;
+    op->has_guarded_port = has_guarded_port(t->service);
     if (is_for_partition(request->step)) {
         op->op.run = request->step == BACKUP_STEP(LOST) ? backup_lost_run : backup_segments_run;
         task_on_shard(t, request->group, &op->op, shard_responded);

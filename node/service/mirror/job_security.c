@@ -173,12 +173,16 @@ static bool has_setting(const json_t *settings, const char *key, const char *val
     return text != NULL && strcmp(text, value) == 0;
 }
 
-/* Release 0.8.0 tells only its settings, and hides them only if it enforces ACLs. */
-static uint32_t protection_of(const struct kafka_describe_acls_response *m, const json_t *settings)
+/* Release 0.8.0 tells only its settings, and hides them only if it enforces ACLs. They do not show a guarded port, so
+ * any port that the mirror uses with TLS and credentials counts as one. */
+static uint32_t protection_of(const struct mirror_round *round, const struct kafka_describe_acls_response *m,
+                              const json_t *settings)
 {
+    const Cairn__Native__MirrorSource *source = round_mirror(round)->spec->source;
+    bool may_be_guarded = source->tls && source->secrets_id != 0;
     uint32_t bits = (uint32_t)m->protection;
 
-    if (bits == 0 && has_setting(settings, "authentication", "required")) {
+    if (bits == 0 && (may_be_guarded || has_setting(settings, "authentication", "required"))) {
         bits |= PROTECTION_SOME_LOGINS;
     }
     if (m->protection == 0 && (m->security_settings.length == 0 || has_setting(settings, "authorization", "enforce"))) {
@@ -260,7 +264,7 @@ static void settings_received(struct task *task, struct mirror_request *request)
     json_t *there = text.length > 0 ? json_loadb(text.data, (size_t)text.length, 0, NULL) : NULL;
     json_t *here = security_settings(round->service);
 
-    compare_protection(round, protection_of(m, there), m->erase_deadline_ms);
+    compare_protection(round, protection_of(round, m, there), m->erase_deadline_ms);
     if (json_is_object(there) && here != NULL) {
         compare_settings(round, there, here);
     } else {

@@ -172,7 +172,7 @@ void restore_forecast_close(struct restore_forecast *forecast);
 #define RESTORE_WARNINGS_MAX 26
 
 /* Lists in @spec the cluster configs and mirrors of @saved. Their texts are borrowed. False: out of memory. */
-bool restore_list_omitted(struct task *t, const struct metadata_fsm *saved, Cairn__Native__RestoreSpec *spec);
+bool restore_list_omitted(struct task *t, const struct restore_saved *saved, Cairn__Native__RestoreSpec *spec);
 
 /* The memory that a response points to. */
 struct restore_notes {

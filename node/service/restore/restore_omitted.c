@@ -28,7 +28,7 @@ static bool is_omitted(const struct service *s, const Cairn__Native__RestoreSpec
 }
 
 /* This cluster knows its own ports, so its own backup tells nothing about them. */
-static bool counts_as_guarded(const struct service *s, const struct metadata_fsm *saved,
+static bool counts_as_guarded(const struct service *s, const struct restore_saved *saved,
                               const Cairn__Native__RestoreSpec *spec)
 {
     return (restore_is_whole(spec) || !restore_is_from_here(s, spec)) && restore_source_was_guarded(saved);
@@ -45,7 +45,7 @@ static void list_config(const char *key, const char *value, Cairn__Native__Resto
     spec->source_configs[spec->n_source_configs++] = item;
 }
 
-static void list_configs(const struct service *s, const struct metadata_fsm *saved, bool protecting,
+static void list_configs(const struct service *s, const struct restore_saved *saved, bool protecting,
                          Cairn__Native__RestoreConfig *items, Cairn__Native__RestoreSpec *spec)
 {
     const char *replaced = counts_as_guarded(s, saved, spec) ? "authentication" : "";
@@ -53,7 +53,7 @@ static void list_configs(const struct service *s, const struct metadata_fsm *sav
     if (protecting && replaced[0] != '\0' && is_omitted(s, spec, replaced)) {
         list_config(replaced, "required", items, spec);
     }
-    cluster_config_for_each (setting, saved) {
+    cluster_config_for_each (setting, saved->metadata) {
         if (spec->n_source_configs < RESTORE_CONFIGS_MAX && is_omitted(s, spec, setting->key) &&
             (restore_protection_of(setting->key) != NULL) == protecting && strcmp(setting->key, replaced) != 0) {
             list_config(setting->key, setting->value, items, spec);
@@ -61,7 +61,7 @@ static void list_configs(const struct service *s, const struct metadata_fsm *sav
     }
 }
 
-bool restore_list_omitted(struct task *t, const struct metadata_fsm *saved, Cairn__Native__RestoreSpec *spec)
+bool restore_list_omitted(struct task *t, const struct restore_saved *saved, Cairn__Native__RestoreSpec *spec)
 {
     Cairn__Native__RestoreConfig *items = task_alloc(t, RESTORE_CONFIGS_MAX, sizeof *items);
 
@@ -74,8 +74,8 @@ bool restore_list_omitted(struct task *t, const struct metadata_fsm *saved, Cair
     list_configs(t->service, saved, true, items, spec);
     if (restore_is_whole(spec)) {
         list_configs(t->service, saved, false, items, spec);
-        for (uint32_t i = 0; i < metadata_fsm_mirrors(saved); i++) {
-            spec->source_mirrors[spec->n_source_mirrors++] = metadata_fsm_mirror_at(saved, i)->spec->name;
+        for (uint32_t i = 0; i < metadata_fsm_mirrors(saved->metadata); i++) {
+            spec->source_mirrors[spec->n_source_mirrors++] = metadata_fsm_mirror_at(saved->metadata, i)->spec->name;
         }
     }
     return true;
@@ -319,22 +319,25 @@ static void warn_about_defaults(const struct service *s, const struct restore_sa
 static void warn_about_logins(const struct service *s, const struct restore_saved *saved, struct restore_notes *notes,
                               Cairn__Native__RestoreResponse *response)
 {
-    if (restore_source_was_guarded(saved->metadata) &&
-        restore_brings_protection(service_metadata(s), "authentication")) {
-        restore_warn(notes, response,
-                     "the source had users or ACLs, and ports on the network, so this cluster will require logins. To "
-                     "follow and finish the restore, log in as an administrator, or use -b unix:DATA_DIR/admin.sock "
-                     "on a node. If the source was open (insecure = true), set authentication=off here");
+    static const char way_in[] = "To follow and finish the restore, log in as an administrator, or use -b "
+                                 "unix:DATA_DIR/admin.sock on a node";
+
+    if (restore_source_was_guarded(saved) && restore_brings_protection(service_metadata(s), "authentication")) {
+        if (saved->point->port_guard == POINT_GUARD(UNKNOWN)) {
+            restore_warn(notes, response,
+                         "the source had ports on the network, so this cluster will require logins. %s. If the source "
+                         "was open (insecure = true), set authentication=off here",
+                         way_in);
+        } else {
+            restore_warn(notes, response, "the source required authentication, and so will this cluster. %s", way_in);
+        }
         return;
     }
     cluster_config_for_each (setting, saved->metadata) {
         const struct restore_protection *p = restore_protection_of(setting->key);
         if (p != NULL && strcmp(setting->value, p->strict) == 0 &&
             restore_brings_protection(service_metadata(s), setting->key)) {
-            restore_warn(notes, response,
-                         "the source %s, and so will this cluster. To follow and finish the restore, log in as an "
-                         "administrator, or use -b unix:DATA_DIR/admin.sock on a node",
-                         p->source_did);
+            restore_warn(notes, response, "the source %s, and so will this cluster. %s", p->source_did, way_in);
             return;
         }
     }

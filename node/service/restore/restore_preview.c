@@ -85,7 +85,7 @@ static void metadata_replayed(struct task *t, int status, const char *errmsg)
 
     if (status != 0) {
         fail(p, status, errmsg);
-    } else if (!preview_allocate_plan(p) || !restore_list_omitted(t, p->saved.metadata, &p->spec)) {
+    } else if (!preview_allocate_plan(p) || !restore_list_omitted(t, &p->saved, &p->spec)) {
         fail(p, ERR_NOMEM, err_text(ERR_NOMEM));
     } else if (!preview_has_named_topics(p)) {
         return;

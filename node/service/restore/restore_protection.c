@@ -2,7 +2,7 @@
 
 #include <string.h>
 
-#include "node/fsm/access/access_state.h"
+#include "node/service/restore/restore_internal.h"
 #include "proto/auth/host.h"
 
 const struct restore_protection restore_protections[RESTORE_PROTECTIONS] = {
@@ -50,43 +50,21 @@ static bool has_listener(const struct metadata_fsm *m, const char *name)
     return found;
 }
 
-/* Nobody needs these in a cluster that is open to everybody. */
-static bool expects_logins(const struct metadata_fsm *saved)
+static bool is_on_network(const char *address)
 {
-    const struct access_list *tables = metadata_fsm_access(saved)->tables;
-
-    return tables[ACCESS_CREDENTIALS].n > 0 || tables[ACCESS_ADMINS].n > 0 || tables[ACCESS_ACLS].n > 0 ||
-           cluster_config_if_set(saved, CLUSTER_CONFIG_AUTHORIZATION) != NULL ||
-           cluster_config_if_set(saved, CLUSTER_CONFIG_TLS_PRINCIPAL_RULES) != NULL;
-}
-
-static bool may_be_guarded(const struct metadata_fsm *saved, const char *listener, const char *address)
-{
-    const char *authentication = cluster_config_named(saved, CLUSTER_CONFIG_LISTENER_AUTHENTICATION, listener);
-
-    if (authentication == NULL) {
-        authentication = cluster_config_if_set(saved, CLUSTER_CONFIG_AUTHENTICATION);
-    }
-    if (authentication != NULL && strcmp(authentication, "off") == 0) {
-        return false;
-    }
     return address[0] != '\0' && !host_is_loopback(address) &&
            strncmp(address, "localhost:", strlen("localhost:")) != 0;
 }
 
-/* A port on the network is guarded unless its node has `insecure = true`, which the metadata does not tell. */
-bool restore_source_was_guarded(const struct metadata_fsm *saved)
+static bool has_port_on_network(const struct metadata_fsm *m)
 {
-    if (strcmp(cluster_config_text(saved, CLUSTER_CONFIG_AUTHENTICATION), "required") == 0 || !expects_logins(saved)) {
-        return false;
-    }
-    for (uint32_t i = 0; i < metadata_fsm_nodes(saved); i++) {
-        const struct metadata_node *node = metadata_fsm_node_at(saved, i);
-        if (may_be_guarded(saved, "http", node->http_address)) {
+    for (uint32_t i = 0; i < metadata_fsm_nodes(m); i++) {
+        const struct metadata_node *node = metadata_fsm_node_at(m, i);
+        if (is_on_network(node->http_address)) {
             return true;
         }
         for (uint32_t k = 0; k < node->n_listeners; k++) {
-            if (may_be_guarded(saved, node->listeners[k].key, node->listeners[k].value)) {
+            if (is_on_network(node->listeners[k].value)) {
                 return true;
             }
         }
@@ -94,8 +72,17 @@ bool restore_source_was_guarded(const struct metadata_fsm *saved)
     return false;
 }
 
+/* A port on the network is guarded unless its node has `insecure = true`, which older points do not tell. */
+bool restore_source_was_guarded(const struct restore_saved *saved)
+{
+    if (saved->point->port_guard == POINT_GUARD(UNKNOWN)) {
+        return has_port_on_network(saved->metadata);
+    }
+    return saved->point->port_guard != POINT_GUARD(NONE);
+}
+
 /* If the source protected a listener that this cluster lacks, any listener here may have taken its place. */
-bool restore_widens_protection(const struct metadata_fsm *m, const struct metadata_fsm *saved,
+bool restore_widens_protection(const struct metadata_fsm *m, const struct restore_saved *saved,
                                const struct restore_protection *p)
 {
     char listener[CLUSTER_CONFIG_KEY_SIZE];
@@ -106,7 +93,7 @@ bool restore_widens_protection(const struct metadata_fsm *m, const struct metada
     if (p->all == CLUSTER_CONFIG_AUTHENTICATION && restore_source_was_guarded(saved)) {
         return true;
     }
-    cluster_config_for_each (setting, saved) {
+    cluster_config_for_each (setting, saved->metadata) {
         if (cluster_config_find(setting->key, listener) == p->listener && strcmp(setting->value, p->strict) == 0 &&
             !has_listener(m, listener)) {
             return true;

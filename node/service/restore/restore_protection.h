@@ -5,6 +5,8 @@
 
 #include "node/fsm/metadata/cluster_config.h"
 
+struct restore_saved;
+
 struct restore_protection {
     enum cluster_config all;
     enum cluster_config listener; /* replaces @all for one listener */
@@ -19,10 +21,11 @@ extern const struct restore_protection restore_protections[RESTORE_PROTECTIONS];
 const struct restore_protection *restore_protection_of(const char *key);
 /* Whether the restore sets the source's config @key in the cluster with the metadata @m. */
 bool restore_brings_protection(const struct metadata_fsm *m, const char *key);
-/* Whether the source may have required logins only through guarded ports, which no config records. */
-bool restore_source_was_guarded(const struct metadata_fsm *saved);
+/* Whether the source required logins through guarded ports, which no config records. If its point is too old to tell:
+ * whether it may have. */
+bool restore_source_was_guarded(const struct restore_saved *saved);
 /* Whether the restore makes p->all strict, whatever the source's value. */
-bool restore_widens_protection(const struct metadata_fsm *m, const struct metadata_fsm *saved,
+bool restore_widens_protection(const struct metadata_fsm *m, const struct restore_saved *saved,
                                const struct restore_protection *p);
 
 #endif

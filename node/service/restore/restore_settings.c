@@ -240,7 +240,8 @@ int restore_next_protection(struct restore_step *step)
     struct settings settings = {.n = 0};
 
     for (const struct restore_protection *p = restore_protections; p < restore_protections + RESTORE_PROTECTIONS; p++) {
-        const char *value = restore_widens_protection(m, saved, p) ? p->strict : cluster_config_if_set(saved, p->all);
+        const char *value =
+            restore_widens_protection(m, step->saved, p) ? p->strict : cluster_config_if_set(saved, p->all);
         if (value != NULL && cluster_config_if_set(m, p->all) == NULL) {
             add_setting(&settings, cluster_config_rows[p->all].rule.key, value);
         }

@@ -15,6 +15,7 @@ struct backup_op {
     struct shard_op op;
     const Cairn__Backup__Ask *ask; /* borrowed until op.done */
     struct bucket_key key;         /* the one that its order names */
+    bool has_guarded_port;         /* this node does */
     uint8_t *answer;               /* a packed Answer, which the caller frees. NULL: there is none */
     size_t size;
     struct group_proposal proposal; /* private */

@@ -80,6 +80,7 @@ void backup_answer(struct backup_shard *b, Cairn__Backup__Answer *answer)
     }
     if (answer != NULL) {
         answer->shards = b->shard->set->count;
+        answer->has_guarded_port = op->has_guarded_port;
         op->answer = message_pack(answer, &op->size);
         answer->stats = NULL;
     }
