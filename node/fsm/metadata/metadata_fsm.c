@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "node/fsm/access/access_admins.h"
 #include "node/fsm/metadata/metadata_state.h"
 #include "node/fsm/metadata/partition_additions.h"
 #include "node/fsm/metadata/name_history.h"
@@ -12,6 +13,7 @@
 #include "node/fsm/metadata/partition_hold.h"
 #include "node/fsm/metadata/topic_erasures.h"
 #include "proto/base/crc32c.h"
+#include "proto/base/mutant.h"
 
 struct metadata_fsm *metadata_fsm_new(void)
 {
@@ -318,6 +320,13 @@ int metadata_apply_change_access(struct metadata_fsm *m, const Cairn__Command__M
         if (reply->error != 0) {
             return 0;
         }
+    }
+    if (command->keeps_admin != NULL &&
+        access_removes_last_admin(&m->access, command->keeps_admin, command->change_access) &&
+        !MUTANT(LAST_ADMIN_REMOVED)) {
+        reply->error = ERR_REFUSED;
+        snprintf(reply->text, sizeof reply->text, "%s", ACCESS_LAST_ADMIN);
+        return 0;
     }
     reply->error = access_apply(&m->access, command->change_access, &reply->value, reply->text);
     if (reply->error == 0) {

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "node/fsm/cluster_features.h"
 #include "node/service/access/access_internal.h"
 #include "node/service/access/oidc_discovery.h"
 #include "node/service/access/service_login.h"
@@ -57,9 +58,17 @@ static void propose(struct service_access *a)
     Cairn__Command__MetadataCommand command = CAIRN__COMMAND__METADATA_COMMAND__INIT;
     Cairn__Native__AccessChange change = CAIRN__NATIVE__ACCESS_CHANGE__INIT;
     uint8_t secret[GUARD_DIGEST_SIZE];
-    const char *lock_out =
-        a->listener != NULL ? administrators_lock_out(a->service, a->listener, &a->remove, &a->put) : NULL;
+    AdminLogins logins = administrators_logins(a->service);
+    const char *lock_out = NULL;
 
+    change.remove = &a->remove;
+    change.put = &a->put;
+    if (a->listener != NULL && administrators_needed(a->service, a->listener)) {
+        lock_out = administrators_lock_out(a->service, a->listener, &change);
+        if (metadata_fsm_version(service_metadata(a->service)) >= SAFE_DEFAULTS_VERSION) {
+            command.keeps_admin = &logins;
+        }
+    }
     if (lock_out != NULL) {
         finish(a, ERR_REFUSED, lock_out);
         return;
@@ -68,8 +77,6 @@ static void propose(struct service_access *a)
         finish(a, ERR_NOMEM, NULL);
         return;
     }
-    change.remove = &a->remove;
-    change.put = &a->put;
     change.secret = (ProtobufCBinaryData){service_access_state(a->service)->used ? 0 : sizeof secret, secret};
     command.kind_case = CAIRN__COMMAND__METADATA_COMMAND__KIND_CHANGE_ACCESS;
     command.change_access = &change;

@@ -9,7 +9,7 @@
 
 #include <cmocka.h>
 
-#include "node/fsm/access/access_state.h"
+#include "node/fsm/access/access_admins.h"
 #include "node/fsm/metadata/cluster_config.h"
 #include "node/fsm/metadata/metadata_check.h"
 #include "node/fsm/metadata/metadata_state.h"
@@ -489,6 +489,55 @@ static void long_user_names_wait_for_their_cluster_version(void **state)
         assert_int_equal(w->reply.error, version < ACCESS_LONG_USERS_VERSION ? ERR_VERSION : 0);
         assert_int_equal(metadata_fsm_access(w->fsm)->tables[ACCESS_ACLS].n, version == ACCESS_LONG_USERS_VERSION);
     }
+}
+
+/* @logins is NULL for a change through admin.sock. */
+static int change_admin(struct fixture *w, const char *user, bool removes, AdminLogins *logins)
+{
+    Cairn__Command__MetadataCommand command = CAIRN__COMMAND__METADATA_COMMAND__INIT;
+    Cairn__Native__AccessChange change = CAIRN__NATIVE__ACCESS_CHANGE__INIT;
+    AccessItems items = CAIRN__NATIVE__ACCESS_ITEMS__INIT;
+    uint8_t secret[ACCESS_SECRET_SIZE] = {};
+    Admin admin = CAIRN__NATIVE__ADMIN__INIT;
+    Admin *admins = &admin;
+
+    admin.user = (char *)(uintptr_t)user;
+    items.admins = &admins;
+    items.n_admins = 1;
+    change.remove = removes ? &items : NULL;
+    change.put = removes ? NULL : &items;
+    change.secret = (ProtobufCBinaryData){sizeof secret, secret};
+    command.kind_case = CAIRN__COMMAND__METADATA_COMMAND__KIND_CHANGE_ACCESS;
+    command.change_access = &change;
+    command.keeps_admin = logins;
+    assert_int_equal(propose(w, &command), 0);
+    return w->reply.error;
+}
+
+/* Each proposer has seen two administrators. */
+static void concurrent_demotions_leave_one_administrator(void **state)
+{
+    struct fixture *w = *state;
+    const struct access_list *admins = &metadata_fsm_access(w->fsm)->tables[ACCESS_ADMINS];
+    AdminLogins logins = CAIRN__COMMAND__ADMIN_LOGINS__INIT;
+    char first_admin[] = "root";
+
+    for (unsigned node = 1; node <= 3; node++) {
+        assert_int_equal(register_version(w, node, node, SAFE_DEFAULTS_VERSION), 0);
+    }
+    assert_int_equal(set_version(w, SAFE_DEFAULTS_VERSION), 0);
+    assert_int_equal(change_admin(w, "alice", false, &logins), 0);
+    assert_int_equal(change_admin(w, "bob", false, &logins), 0);
+    assert_int_equal(change_admin(w, "alice", true, &logins), 0);
+    assert_int_equal(change_admin(w, "bob", true, &logins), ERR_REFUSED);
+    assert_string_equal(w->reply.text, ACCESS_LAST_ADMIN);
+    assert_int_equal(admins->n, 1);
+
+    assert_int_equal(change_admin(w, "bob", true, NULL), 0);
+    assert_int_equal(change_admin(w, "bob", false, NULL), 0);
+    logins.first_admin = first_admin;
+    assert_int_equal(change_admin(w, "bob", true, &logins), 0);
+    assert_int_equal(admins->n, 0);
 }
 
 static void a_missing_version_is_final_only_if_it_needs_an_operator(void **state)
@@ -1060,6 +1109,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(a_drained_node_stays_drained_when_it_registers_again, setup, teardown),
         cmocka_unit_test_setup_teardown(an_old_replica_stays_listed_until_the_move_is_over, setup, teardown),
         cmocka_unit_test_setup_teardown(the_offsets_topic_has_as_many_replicas_as_the_coordinators, setup, teardown),
+        cmocka_unit_test_setup_teardown(concurrent_demotions_leave_one_administrator, setup, teardown),
         cmocka_unit_test_setup_teardown(broken_metadata_is_found, setup, teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

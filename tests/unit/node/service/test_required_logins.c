@@ -6,6 +6,7 @@
 
 #include <cmocka.h>
 
+#include "node/fsm/access/access_state.h"
 #include "node/fsm/cluster_features.h"
 #include "node/service/service_rights.h"
 #include "node/service/service_view.h"
@@ -99,6 +100,62 @@ static void acls_are_enforced_unless_off_is_said(void **state)
     assert_false(intern_may_delete());
 }
 
+static uint32_t send_admin(struct door_conn *c, const char *user, bool put)
+{
+    Admin item = CAIRN__NATIVE__ADMIN__INIT;
+
+    item.user = (char *)(uintptr_t)user;
+    return access_send_item(c, ACCESS_ADMINS, &item.base, put);
+}
+
+static struct door_conn *new_administrator(const char *user)
+{
+    assert_int_equal(access_wait(admin, access_send_user(admin, user, 1)), 0);
+    assert_int_equal(access_wait(admin, send_admin(admin, user, true)), 0);
+    struct door_conn *c = door_connect(&d, 1);
+    assert_int_equal(access_login(c, user, 1), 0);
+    return c;
+}
+
+static void of_two_administrators_who_resign_at_once_one_stays(void **state)
+{
+    open_cluster(0);
+    assert_int_equal(try_set("authentication", "required"), 0);
+    struct door_conn *alice = new_administrator("alice");
+    struct door_conn *bob = new_administrator("bob");
+    uint32_t first = send_admin(alice, "alice", false);
+    uint32_t second = send_admin(bob, "bob", false);
+
+    assert_int_equal(access_wait(alice, first) + access_wait(bob, second), ERR_REFUSED);
+    assert_int_equal(metadata_fsm_access(metadata())->tables[ACCESS_ADMINS].n, 1);
+}
+
+static void no_deny_rule_demotes_the_last_administrator(void **state)
+{
+    RoleMember member = CAIRN__NATIVE__ROLE_MEMBER__INIT;
+    Admin role = CAIRN__NATIVE__ADMIN__INIT;
+    Acl rules[] = {
+        acl_make("", ACL_ALTER, ACL_CLUSTER, ACL_CLUSTER_NAME, ACL_EVERY),
+        acl_make("intern", ACL_ALTER, ACL_CLUSTER, ACL_CLUSTER_NAME, ACL_EVERY),
+        acl_make(ACL_EVERY, ACL_ALL, ACL_CLUSTER, ACL_CLUSTER_NAME, ACL_EVERY),
+    };
+
+    open_cluster(0);
+    member.user = (char[]){"intern"};
+    member.role = role.role = rules[0].role = (char[]){"ops"};
+    assert_int_equal(access_wait(admin, access_send_item(admin, ACCESS_MEMBERS, &member.base, true)), 0);
+    assert_int_equal(access_wait(admin, access_send_item(admin, ACCESS_ADMINS, &role.base, true)), 0);
+    assert_int_equal(try_set("authentication", "required"), 0);
+    struct door_conn *c = door_connect(&d, 1);
+    assert_int_equal(access_login(c, "intern", 1), 0);
+    for (size_t i = 0; i < sizeof rules / sizeof rules[0]; i++) {
+        rules[i].deny = true;
+        assert_int_equal(access_wait(c, access_send_item(c, ACCESS_ACLS, &rules[i].base, true)), ERR_REFUSED);
+    }
+    assert_int_equal(access_wait(admin, send_admin(admin, "alice", true)), 0);
+    assert_int_equal(access_wait(c, access_send_item(c, ACCESS_ACLS, &rules[0].base, true)), 0);
+}
+
 static void assert_committed(struct cluster_proposal *proposal, int error, const struct metadata_reply *reply)
 {
     assert_int_equal(error, 0);
@@ -175,6 +232,8 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_teardown(acls_are_enforced_unless_off_is_said, close_cluster),
+        cmocka_unit_test_teardown(of_two_administrators_who_resign_at_once_one_stays, close_cluster),
+        cmocka_unit_test_teardown(no_deny_rule_demotes_the_last_administrator, close_cluster),
         cmocka_unit_test_teardown(finalizing_waits_for_a_choice, close_cluster),
         cmocka_unit_test_teardown(before_finalizing_logins_need_a_choice, close_cluster),
         cmocka_unit_test_teardown(a_new_node_needs_consent, close_cluster),
