@@ -67,7 +67,7 @@ void config_print_sources(const struct config *c, FILE *out)
     for (uint32_t i = 0; i < config_n_keys; i++) {
         const struct config_key *key = &config_keys[i];
         config_value_format(key, c, value);
-        url_secrets_hide(value, strlen(value));
+        url_credentials_hide(value, strlen(value));
         if (value[0] != '\0') {
             fprintf(out, "%s = %s # %s%s\n", key->name, key->secret ? "(hidden)" : value, sources[c->origin[i].source],
                     c->origin[i].automatic ? " (auto)" : "");

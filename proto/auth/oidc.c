@@ -46,6 +46,19 @@ void oidc_discovery_url(const char *issuer, char out[OIDC_URL_SIZE])
     (void)snprintf(out, OIDC_URL_SIZE, "%.*s/.well-known/openid-configuration", (int)length, issuer);
 }
 
+/* The end of @url, from the last slash that it shares with @other. Logs and findings hide the path of a whole URL. */
+static const char *differing_end(const char *url, const char *other)
+{
+    const char *end = url;
+
+    for (size_t i = 0; url[i] != '\0' && url[i] == other[i]; i++) {
+        if (url[i] == '/') {
+            end = url + i;
+        }
+    }
+    return end;
+}
+
 int oidc_provider_read(const struct oidc_settings *settings, const char *json, size_t size, struct oidc_provider *out,
                        char *errmsg)
 {
@@ -68,7 +81,8 @@ int oidc_provider_read(const struct oidc_settings *settings, const char *json, s
     if (json != NULL && (issuer[0] == '\0' || !oauth_is_printable(issuer))) {
         (void)snprintf(errmsg, ERRMSG_SIZE, "the response is not JSON with an issuer");
     } else if (json != NULL && strcmp(issuer, settings->issuer) != 0) { /* Discovery 4.3 */
-        (void)snprintf(errmsg, ERRMSG_SIZE, "oauth.issuer must equal its issuer \"%.200s\"", issuer);
+        (void)snprintf(errmsg, ERRMSG_SIZE, "oauth.issuer must equal its issuer \"%.200s\", which ends with \"%.200s\"",
+                       issuer, differing_end(issuer, settings->issuer));
     }
     for (size_t i = 0; i < sizeof endpoints / sizeof endpoints[0] && errmsg[0] == '\0'; i++) {
         const char *url = jwks_text(document, endpoints[i].member);

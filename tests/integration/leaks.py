@@ -16,9 +16,9 @@ from wire import Kafka
 MARK = "m4rk3r"
 CLOSED = "127.0.0.1:1"
 SECRET_URLS = {
-    "oauth.issuer": "https://127.0.0.1/realms/main",
+    "oauth.issuer": f"https://{CLOSED}/realms/{MARK}",
     "oauth.audience": "cairn",
-    "sasl.oauthbearer.jwks.endpoint.url": f"http://user:{MARK}@{CLOSED}/certs?api_key={MARK}",
+    "sasl.oauthbearer.jwks.endpoint.url": f"http://user:{MARK}@{CLOSED}/hooks/{MARK}/certs?api_key={MARK}",
 }
 HEADERS = f"-H {MARK}={MARK}"
 COMMANDS = (
@@ -44,13 +44,15 @@ def findings(cairn):
 def plant_secrets(cairn):
     cairn.run(f"config alter bucket.endpoint=http://backup:{MARK}@{CLOSED}", 1, "bucket.credentials.file")
     cairn.run(f"config alter bucket.endpoint=http://{CLOSED}/?token={MARK}", 1, "bucket.credentials.file")
+    cairn.run(f"config alter bucket.endpoint=http://{CLOSED}/hooks/{MARK}")
+    cairn.run(f"topic create hooks -p 1 -c schedule.target=https://{CLOSED}/services/{MARK}", 1)
     cairn.run(f"config alter bucket.url=az://c/p?sig={MARK}", 1)
     cairn.run(f"config alter ssl.keystore.password={MARK}", None)
     cairn.run(f"restore --from s3://b --endpoint http://backup:{MARK}@{CLOSED}", None, "bucket.credentials.file")
     cairn.run("user create someone", stdin=f"{MARK}-password\n")
     login = f"security.protocol=SASL_PLAINTEXT\nsasl.mechanism=PLAIN\nsasl.username=u\nsasl.password={MARK}\n"
     settings = private_file(cairn, "source.properties", login)
-    cairn.run(f"mirror check --from {CLOSED} --source-config {settings} --registry http://u:{MARK}@{CLOSED}", 1)
+    cairn.run(f"mirror check --from {CLOSED} --source-config {settings} --registry http://u:{MARK}@{CLOSED}/{MARK}", 1)
     with Kafka(cairn.cluster.nodes[1]) as client:
         config = {"name": "listener.name.a.plain.sasl.jaas.config", "value": f'Module required password="{MARK}";'}
         answer = client.ask("incremental_alter_configs", resource_type=4, resource_name="1", configs=config)
@@ -161,6 +163,8 @@ def nothing_leaks(env):
         wanted = {"oauth_keys_refused", "schedule_records_refused", "partition_skew"}
         same("the findings that could quote a marker", findings(cairn) & wanted, wanted)
         texts = support_bundle(cairn)
+        check(any(f"{CLOSED}/***" in text for text in texts.values()), "the bundle has no URL with a path")
+        cairn.run("config alter bucket.endpoint=")  # "config describe" shows its path, which names Azure's account
         saved_files_are_private(cairn)
         texts |= what_a_viewer_gets(cairn)
         texts["the log"] = cluster.nodes[1].log()

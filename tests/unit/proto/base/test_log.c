@@ -45,9 +45,12 @@ static void a_line_is_level_event_and_pairs(void **state)
 static void the_secrets_of_urls_are_hidden(void **state)
 {
     static const char *const rows[][2] = {
-        {"http://me:pw@host:1/a b", "http://*****@host:1/a b"},
-        {"https://me:p@/w@host", "https://*******@host"},
-        {"https://host/keys?k=v&x next=1", "https://host/keys?***** next=1"},
+        {"http://me:pw@host:1/a b", "http://*****@host:1/* b"},
+        {"https://me:p@/w@host", "https://************"},
+        {"https://host/keys?k=v&x next=1", "https://host/********** next=1"},
+        {"HTTPS://host/services/T0/B0/x.y: refused", "HTTPS://host/******************: refused"},
+        {"(http://host/hook/a@b), http://host/.", "(http://*************), http://host/."},
+        {"s3://bucket/prod/points", "s3://bucket/prod/points"},
         {"https://host?user=a@b&k=v", "https://*****************"},
         {"\"http://t@a?b\\\" s3://u@c\"", "\"http://*@a?*\\\" s3://*@c\""},
         {"file:///home/a@b 1@host:7500 why?", "file:///home/a@b 1@host:7500 why?"},
