@@ -95,7 +95,7 @@ static int complain(const char *text, int status)
 
     snprintf(shown, sizeof shown, "%s", text);
     key_text_hide(shown);
-    url_secrets_hide(shown, strlen(shown));
+    url_credentials_hide(shown, strlen(shown));
     fprintf(stderr, "cairnd: %s\n", shown);
     return status;
 }
@@ -518,6 +518,7 @@ static int run(struct program *p)
     if (config_check_places(&p->config, p->errmsg) != 0) {
         return complain(p->errmsg, EXIT_CORRECT_FIRST);
     }
+    config_note_mount(&p->config);
     if (core_check_library(text) != 0) {
         return complain(text, EXIT_CORRECT_FIRST);
     }

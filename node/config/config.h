@@ -116,6 +116,8 @@ int config_resolve_shards(struct config *c, uint32_t stored, char *errmsg) MUST_
 /* Check that the directories and the log file can be written, or created where that is allowed. Leaves no files.
  * Errors: ERR_CONFIG with @errmsg. */
 int config_check_places(const struct config *c, char *errmsg) MUST_USE;
+/* Remember where data.dir is mounted, so that the check above misses its disk at a later start. */
+void config_note_mount(const struct config *c);
 
 /* Whether memory.max.bytes leaves too little of the usable memory for everything else. If so, @out says what to do.
  * It is no error, because the node runs well until it is under load. */

@@ -240,11 +240,29 @@ static int check_log_file(const struct config *c, char *errmsg)
     return 0;
 }
 
+/* systemd sets the variable for CacheDirectory= in the node's unit. False: there is no place for a note. */
+static bool find_mount_note(char note[PATH_MAX])
+{
+    const char *dir = getenv("CACHE_DIRECTORY");
+
+    return dir != NULL && snprintf(note, PATH_MAX, "%s/cairnd-mount", dir) < PATH_MAX;
+}
+
+void config_note_mount(const struct config *c)
+{
+    char note[PATH_MAX];
+
+    if (find_mount_note(note)) {
+        mounts_write_note(note, c->data_dir);
+    }
+}
+
 /* Without its disk, a node would look new. A single one would then found an empty, open cluster under the mount point.
  * A node that has its identity needs no such check, because the identity names its logs. */
 static int check_mounts(const struct config *c, char *errmsg)
 {
     char path[PATH_MAX];
+    char note[PATH_MAX];
 
     snprintf(path, sizeof path, "%s/identity", c->data_dir);
     if (access(path, F_OK) == 0 || errno == EACCES) {
@@ -259,6 +277,12 @@ static int check_mounts(const struct config *c, char *errmsg)
                 i == 0 ? "data.dir =" : "log.dirs:", dir, path);
             return ERR_CONFIG;
         }
+    }
+    if (find_mount_note(note) && mounts_find_noted(note, c->data_dir, path)) {
+        MSG("data.dir = %s: nothing is mounted at %.300s, unlike at the node's last start; mount the disk. If it is "
+            "gone for good, delete %.200s",
+            c->data_dir, path, note);
+        return ERR_CONFIG;
     }
     return 0;
 }

@@ -8,6 +8,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
+#include <unistd.h>
 
 /* Like realpath(), but the end of @path need not exist. */
 static void resolve(const char *path, char out[PATH_MAX])
@@ -135,4 +136,33 @@ bool mounts_find_missing(const char *etc, const char *dir, char point[PATH_MAX])
     }
     globfree(&units);
     return found;
+}
+
+/* A note has the form of a mount unit. */
+void mounts_write_note(const char *note, const char *dir)
+{
+    char resolved[PATH_MAX];
+    char *point = resolved;
+
+    resolve(dir, resolved);
+    while (strlen(point) > 1 && (!is_in_mount_table(point) || is_plain_directory(point))) {
+        point = dirname(point);
+    }
+    if (strlen(point) <= 1) {
+        (void)unlink(note);
+        return;
+    }
+    FILE *file = fopen(note, "we");
+    if (file != NULL) {
+        (void)fprintf(file, "Where=%s\n", point);
+        (void)fclose(file);
+    }
+}
+
+bool mounts_find_noted(const char *note, const char *dir, char point[PATH_MAX])
+{
+    char resolved[PATH_MAX];
+
+    resolve(dir, resolved);
+    return find_in_unit(note, resolved, point);
 }

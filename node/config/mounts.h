@@ -8,4 +8,9 @@
  * True: @point is the mount point. */
 bool mounts_find_missing(const char *etc, const char *dir, char point[PATH_MAX]);
 
+/* Whatever mounts a disk, a node can tell from its last start. @note is a file on another disk than @dir.
+ * The first writes the mount point of @dir there, or removes the file if @dir is on the root file system. */
+void mounts_write_note(const char *note, const char *dir);
+bool mounts_find_noted(const char *note, const char *dir, char point[PATH_MAX]);
+
 #endif

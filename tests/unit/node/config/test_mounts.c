@@ -13,6 +13,9 @@
 
 #include <cmocka.h>
 
+#include "proto/base/err.h"
+#include "proto/base/text.h"
+
 /* The working directory of each test, and its /etc. */
 static char root[PATH_MAX];
 
@@ -97,6 +100,27 @@ static void a_mount_unit_counts(void **state)
     assert_missing("other", NULL);
 }
 
+static void the_mount_of_the_last_start_counts(void **state)
+{
+    char point[PATH_MAX];
+    char errmsg[ERRMSG_SIZE];
+    char *text;
+
+    assert_false(mounts_find_noted("note", "my disk/cairn", point));
+    mounts_write_note("note", "/proc/cairn/not/yet");
+    assert_int_equal(text_read_file("note", PATH_MAX, &text, errmsg), 0);
+    assert_string_equal(text, "Where=/proc\n");
+    free(text);
+    assert_false(mounts_find_noted("note", "/proc/cairn", point));
+
+    put("note", "Where=", "/my disk\n");
+    assert_true(mounts_find_noted("note", "my disk/cairn", point));
+    assert_false(mounts_find_noted("note", "other", point));
+
+    mounts_write_note("note", "/cairn-on-the-root");
+    assert_int_not_equal(access("note", F_OK), 0);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -104,6 +128,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(the_mount_point_need_not_exist, setup, teardown),
         cmocka_unit_test_setup_teardown(mounted_disks_and_comments_do_not_count, setup, teardown),
         cmocka_unit_test_setup_teardown(a_mount_unit_counts, setup, teardown),
+        cmocka_unit_test_setup_teardown(the_mount_of_the_last_start_counts, setup, teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
