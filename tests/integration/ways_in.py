@@ -84,7 +84,13 @@ def a_denial_names_its_grant(cluster, node):
     )
     with Kafka(node) as kafka:
         check(not kafka.scram("intern", PASSWORD).errors() and kafka.ask("metadata", 9, name="cards").errors(), "cards")
-    cluster.cairn("acl missing", 0, "--describe topic:cards  # from 127.0.0.1; a producer needs --write")
+    for advice in (
+        "--describe topic:cards  # from 127.0.0.1",
+        "--write topic:cards",
+        "--read topic:cards --read group:GROUP",
+        "--all 'topic:APPLICATION_ID-*' --write 'transactional-id:APPLICATION_ID-*'",
+    ):
+        cluster.cairn("acl missing", 0, advice)
     refused(web(node, "/subjects/a/versions", {"schema": '"int"'}, "intern"), "cairn acl missing")
     check(node.log().count(" acl_missing ") == 1, "the log does not explain the first denial, or not only that")
 

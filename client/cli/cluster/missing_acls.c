@@ -1,5 +1,6 @@
 #include "client/cli/cluster/missing_acls.h"
 
+#include <jansson.h>
 #include <string.h>
 #include <sys/param.h>
 
@@ -61,43 +62,104 @@ static const char *comment_for(const struct cairn_acl *rule)
     return "";
 }
 
-/* Kafka clients are stopped at a first step, before the node learns what they are going to do. */
-static const char *advice_for(const struct cairn_acl *rule)
+static void print_right(FILE *out, const char *operation, const char *resource, const char *name, bool prefixed)
 {
-    bool describes = strcmp(rule->operation, "describe") == 0;
+    char text[ACL_RESOURCE_TEXT_SIZE];
 
-    if (describes && strcmp(rule->resource, "topic") == 0) {
-        return "; a producer needs --write instead, and a consumer --read";
+    (void)fprintf(out, " --%s", operation);
+    print_quoted(out, acl_resource_text(resource, name, prefixed, text));
+}
+
+static void print_rules(FILE *out, const struct cairn_access *missing)
+{
+    for (const struct cairn_acl *rule = missing->acls; rule < missing->acls + missing->acl_count; rule++) {
+        if (!is_implied(missing, rule)) {
+            (void)fprintf(out, "%scairn acl allow", comment_for(rule));
+            print_quoted(out, rule->user);
+            print_right(out, rule->operation, rule->resource, rule->name, rule->prefixed);
+            (void)fprintf(out, "  # from %s\n", rule->host);
+        }
     }
-    if (describes && strcmp(rule->resource, "group") == 0) {
-        return "; a consumer needs --read instead";
+}
+
+/* ---- whole grants ---- */
+
+/* Whether a client was stopped before the node could learn what it is going to do. */
+static bool is_first_step(const struct cairn_access *missing, const struct cairn_acl *rule)
+{
+    bool describes = strcmp(rule->operation, "describe") == 0 && strcmp(rule->resource, "cluster") != 0 &&
+                     strcmp(rule->resource, "subject") != 0;
+
+    return (describes || strcmp(rule->operation, "idempotent-write") == 0) && comment_for(rule)[0] == '\0' &&
+           !is_implied(missing, rule);
+}
+
+/* Prints @operation for each @resource on which @user may need it. If there is none, @placeholder stands in, unless
+ * it is NULL. Returns the last name that it has printed. */
+static const char *print_rights(FILE *out, const struct cairn_access *missing, const char *user, const char *operation,
+                                const char *resource, const char *placeholder)
+{
+    const char *last = NULL;
+
+    for (const struct cairn_acl *rule = missing->acls; rule < missing->acls + missing->acl_count; rule++) {
+        if (strcmp(rule->user, user) != 0 || strcmp(rule->resource, resource) != 0 || comment_for(rule)[0] != '\0') {
+            continue;
+        }
+        if (strcmp(rule->operation, operation) == 0 || is_first_step(missing, rule)) {
+            last = rule->name;
+            print_right(out, operation, resource, last, false);
+        }
     }
-    if (describes && strcmp(rule->resource, "transactional-id") == 0) {
-        return "; a producer needs --write instead";
+    if (last == NULL && placeholder != NULL) {
+        last = placeholder;
+        print_right(out, operation, resource, last, false);
     }
-    if (strcmp(rule->operation, "idempotent-write") == 0) {
-        return "; --write on the producer's topic includes this";
-    }
-    return "";
+    return last;
+}
+
+static void begin_grant(FILE *out, const char *application, const char *user)
+{
+    (void)fprintf(out, "\n#   %-14s cairn acl allow", application);
+    print_quoted(out, user);
+}
+
+static void print_grants(FILE *out, const struct cairn_access *missing, const char *user)
+{
+    char prefix[ACL_RESOURCE_TEXT_SIZE];
+
+    (void)fputs("# Kafka clients are denied one step at a time. If", out);
+    print_quoted(out, user);
+    (void)fputs(" is an application, use its whole grant instead:", out);
+    begin_grant(out, "producer:", user);
+    (void)print_rights(out, missing, user, "write", "topic", "TOPIC");
+    (void)print_rights(out, missing, user, "write", "transactional-id", NULL);
+    begin_grant(out, "consumer:", user);
+    (void)print_rights(out, missing, user, "read", "topic", "TOPIC");
+    (void)print_rights(out, missing, user, "read", "group", "GROUP");
+    begin_grant(out, "Kafka Streams:", user);
+    (void)print_rights(out, missing, user, "read", "topic", "INPUT");
+    print_right(out, "write", "topic", "OUTPUT", false);
+    (void)snprintf(prefix, sizeof prefix, "%s-", print_rights(out, missing, user, "read", "group", "APPLICATION_ID"));
+    print_right(out, "all", "topic", prefix, true);
+    print_right(out, "write", "transactional-id", prefix, true);
+    (void)fputc('\n', out);
 }
 
 void missing_acls_print(FILE *out, const struct cairn_access *missing)
 {
-    char text[ACL_RESOURCE_TEXT_SIZE];
+    json_t *users = json_object();
 
-    for (size_t i = 0; i < missing->acl_count; i++) {
-        const struct cairn_acl *rule = &missing->acls[i];
-
-        if (is_implied(missing, rule)) {
-            continue;
+    print_rules(out, missing);
+    for (const struct cairn_acl *rule = missing->acls; rule < missing->acls + missing->acl_count; rule++) {
+        if (json_object_get(users, rule->user) == NULL && is_first_step(missing, rule)) {
+            (void)json_object_set_new_nocheck(users, rule->user, json_null());
+            print_grants(out, missing, rule->user);
         }
-        (void)fprintf(out, "%scairn acl allow", comment_for(rule));
-        print_quoted(out, rule->user);
-        (void)fprintf(out, " --%s", rule->operation);
-        print_quoted(out, acl_resource_text(rule->resource, rule->name, rule->prefixed, text));
-        (void)fprintf(out, "  # from %s%s\n", rule->host, rule->deny ? "" : advice_for(rule));
     }
+    json_decref(users);
 }
+
+/* ---- a command's own denial ---- */
 
 /* Prints what the user has lacked on @name, and sets *found if there is something. False: the cluster cannot tell. */
 static bool print_own(struct cli *cli, const char *name, bool *found)
@@ -111,7 +173,7 @@ static bool print_own(struct cli *cli, const char *name, bool *found)
         (void)fputs("Ask an administrator for these rights:\n", stderr);
         *found = true;
     }
-    missing_acls_print(stderr, missing);
+    print_rules(stderr, missing);
     cairn_access_free(missing);
     return true;
 }
