@@ -1,57 +1,34 @@
 /* Chooses the stopped groups that must go when a coordinator has more than CONSUMER_GROUPS_KEPT.
  *
  * By their age alone, a flood of throwaway groups would push out a job that runs once a month. So the groups are
- * ranked by how they were used, and only within a rank do those go first that have been stopped longest. A group that
- * must not go yet still counts as gone, so that it never pushes out one of a higher rank. */
-#include <ctype.h>
+ * ranked by how long they were in use, and only within a rank do those go first that have been stopped longest. A job
+ * that has run only once cannot be told from a throwaway, so the groups that were there before a flood outlast it too.
+ * A group that must not go yet still counts as gone, so that it never pushes out one of a higher rank. */
 #include <stdlib.h>
 #include <string.h>
 
 #include "node/fsm/coordinator/coordinator_internal.h"
 #include "node/fsm/coordinator/watched_groups.h"
-#include "proto/base/crc32c.h"
 #include "proto/base/mutant.h"
 
 #define BRIEF_USE_MS 3600000                  /* from a group's creation to its last activity */
 #define RETURN_EXPECTED_MS (400LL * 86400000) /* a yearly job has run again by then */
-#define SERIES_GROUPS_MIN 100
-#define SERIES_STOPPED_MS 60000 /* more than a restart takes */
-#define PATTERN_SLOTS 65536
-#define LISTED_MAX 1000 /* at a time */
+#define EARLY_GROUPS (CONSUMER_GROUPS_KEPT / 5)
+#define LATE_STOPPED_MS 60000 /* more than a restart takes */
+#define LISTED_MAX 1000       /* at a time */
 
 enum rank {
-    RANK_SERIES, /* it was used briefly, like many others whose ids differ only in their numbers */
-    RANK_BRIEF,  /* it was used briefly, or is not expected to return */
-    RANK_LASTING /* it has run for long, or has come back */
+    RANK_FORGOTTEN, /* it is not expected to return */
+    RANK_LATE,      /* it was used briefly, and at least EARLY_GROUPS others are older */
+    RANK_EARLY,     /* it was used briefly */
+    RANK_LASTING    /* it has run for long, or has come back */
 };
 
 struct candidate {
     const struct saved_group *group;
     int64_t stopped_ms;
     enum rank rank;
-    uint32_t pattern;
 };
-
-/* A hash of the words without digits, so that "test-17" and "test-9f3c" have the same one. */
-static uint32_t pattern_of(const char *id)
-{
-    uint32_t crc = 0;
-
-    while (*id != '\0') {
-        bool has_digit = false;
-        size_t size = 0;
-
-        for (; isalnum((unsigned char)id[size]); size++) {
-            has_digit |= isdigit((unsigned char)id[size]) != 0;
-        }
-        if (size == 0) {
-            size = 1;
-        }
-        crc = has_digit ? crc32c(crc, "0", 1) : crc32c(crc, id, size);
-        id += size;
-    }
-    return crc % PATTERN_SLOTS;
-}
 
 static bool is_stopped(const struct coordinator *c, const struct saved_group *g)
 {
@@ -62,27 +39,25 @@ static bool is_stopped(const struct coordinator *c, const struct saved_group *g)
            !consumer_groups_is_pending(c->fsm, g->id->data, NULL, 0);
 }
 
-/* Returns how many there are. @out has room for all groups, and @series is zeroed. */
-static uint32_t rank_groups(const struct coordinator *c, struct candidate *out, uint32_t *series)
+/* Returns how many there are. @out has room for all groups. */
+static uint32_t rank_groups(const struct coordinator *c, struct candidate *out)
 {
+    uint32_t n_seen = 0;
     uint32_t n = 0;
 
-    list_for_each (pos, consumer_groups_groups(c->fsm)) {
+    list_for_each (pos, consumer_groups_groups(c->fsm)) { /* in the order of their creation */
         const struct saved_group *g = list_entry(pos, struct saved_group, link);
+        n_seen++;
         if (!is_stopped(c, g) || watched_groups_has(c->watched, g->id->data)) {
             continue;
         }
         int64_t active_ms = consumer_groups_active_ms(g);
         struct candidate *added = &out[n++];
-        *added = (struct candidate){g, consumer_groups_time(c->fsm) - active_ms, RANK_LASTING, pattern_of(g->id->data)};
-        if (active_ms - g->created_ms < BRIEF_USE_MS || added->stopped_ms > RETURN_EXPECTED_MS) {
-            added->rank = RANK_BRIEF;
-            series[added->pattern]++;
-        }
-    }
-    for (uint32_t i = 0; i < n; i++) {
-        if (out[i].rank == RANK_BRIEF && series[out[i].pattern] >= SERIES_GROUPS_MIN) {
-            out[i].rank = RANK_SERIES;
+        *added = (struct candidate){g, consumer_groups_time(c->fsm) - active_ms, RANK_LASTING};
+        if (added->stopped_ms > RETURN_EXPECTED_MS) {
+            added->rank = RANK_FORGOTTEN;
+        } else if (active_ms - g->created_ms < BRIEF_USE_MS) {
+            added->rank = n_seen > EARLY_GROUPS ? RANK_LATE : RANK_EARLY;
         }
     }
     return n;
@@ -109,7 +84,7 @@ static bool may_go(const struct coordinator *c, const struct candidate *candidat
             return false; /* it has retries */
         }
     }
-    return candidate->stopped_ms >= (candidate->rank == RANK_SERIES ? SERIES_STOPPED_MS : CONSUMER_DORMANT_MS);
+    return candidate->stopped_ms >= (candidate->rank == RANK_LATE ? LATE_STOPPED_MS : CONSUMER_DORMANT_MS);
 }
 
 int coordinator_list_surplus(const struct coordinator *c, struct coordinator_list *l)
@@ -120,13 +95,10 @@ int coordinator_list_surplus(const struct coordinator *c, struct coordinator_lis
         return 0;
     }
     struct candidate *all = calloc(count, sizeof *all);
-    uint32_t *series = calloc(PATTERN_SLOTS, sizeof *series);
-    if (all == NULL || series == NULL) {
-        free(all);
-        free(series);
+    if (all == NULL) {
         return ERR_NOMEM;
     }
-    uint32_t n = rank_groups(c, all, series);
+    uint32_t n = rank_groups(c, all);
     qsort(all, n, sizeof *all, first_to_go);
     for (uint32_t i = 0; i < n && i < count - CONSUMER_GROUPS_KEPT && l->n_groups < LISTED_MAX; i++) {
         if (may_go(c, &all[i])) {
@@ -138,6 +110,5 @@ int coordinator_list_surplus(const struct coordinator *c, struct coordinator_lis
         }
     }
     free(all);
-    free(series);
     return 0;
 }

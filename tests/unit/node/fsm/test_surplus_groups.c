@@ -81,17 +81,6 @@ static const char *numbered(unsigned number)
     return id;
 }
 
-/* No two of these differ only in their numbers. */
-static const char *lettered(unsigned number)
-{
-    static char id[8];
-
-    for (size_t i = 0; i < sizeof id - 1; i++, number /= 26) {
-        id[i] = (char)('a' + (number % 26));
-    }
-    return id;
-}
-
 static void a_flood_of_throwaway_ids_leaves_monthly_jobs_alone(void **state)
 {
     commit("report-2");
@@ -110,43 +99,62 @@ static void a_flood_of_throwaway_ids_leaves_monthly_jobs_alone(void **state)
     assert_int_equal(consumer_groups_count(w.fsm), CONSUMER_GROUPS_KEPT);
     assert_true(exists("report-2"));
     assert_true(exists("first-run"));
-    assert_false(exists(numbered(n_throwaways - CONSUMER_GROUPS_KEPT - BURST)));
-    assert_true(exists(numbered(n_throwaways - CONSUMER_GROUPS_KEPT + BURST)));
+    assert_false(exists(numbered(n_throwaways - CONSUMER_GROUPS_KEPT)));
+    assert_true(exists(numbered(n_throwaways - (CONSUMER_GROUPS_KEPT / 2))));
 }
 
-static void other_groups_stay_for_a_week_and_push_out_none_that_has_come_back(void **state)
+static void a_group_that_has_come_back_stays_although_it_began_after_a_flood(void **state)
 {
     unsigned n = 0;
 
-    commit("monthly");
-    world_pass(&w, 30 * DAY_MS);
+    commit("forgotten");
+    world_pass(&w, 380 * DAY_MS);
+    while (consumer_groups_count(w.fsm) < CONSUMER_GROUPS_KEPT - 2) {
+        commit(numbered(n++));
+    }
     commit("monthly");
     commit("once");
-    world_pass(&w, 20 * DAY_MS);
-    while (consumer_groups_count(w.fsm) < CONSUMER_GROUPS_KEPT) {
-        commit(lettered(n++));
-    }
+    world_pass(&w, 30 * DAY_MS);
+    commit("monthly");
     assert_int_equal(evict(), 0);
-    while (try_commit(lettered(n)) == 0) {
+    world_pass(&w, 20 * DAY_MS);
+    commit(numbered(n++));
+    assert_int_equal(evict(), 1);
+    assert_false(exists("forgotten"));
+    for (unsigned i = 1; i <= CONSUMER_GROUPS_KEPT; i++) {
+        commit(numbered(n++));
+        if (i % BURST == 0) {
+            world_pass(&w, 120000);
+            (void)evict();
+        }
+    }
+    assert_false(exists("once"));
+    assert_true(exists("monthly"));
+}
+
+static void new_groups_are_refused_until_some_have_been_stopped_for_a_while(void **state)
+{
+    unsigned n = 0;
+
+    while (try_commit(numbered(n)) == 0) {
         n++;
     }
     assert_int_equal(consumer_groups_count(w.fsm), CONSUMER_GROUPS_CROWDED + CONSUMER_NEW_GROUPS_MAX);
-    world_pass(&w, 6 * DAY_MS);
-    assert_int_equal(evict(), 1);
-    assert_false(exists("once"));
-    world_pass(&w, 2 * DAY_MS);
+    assert_int_equal(evict(), 0);
+    world_pass(&w, 2 * HOUR_MS);
     while (evict() > 0) {
     }
     assert_int_equal(consumer_groups_count(w.fsm), CONSUMER_GROUPS_KEPT);
-    assert_true(exists("monthly"));
-    commit(lettered(n));
+    commit(numbered(n));
 }
 
 int main(int argc, char **argv)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(a_flood_of_throwaway_ids_leaves_monthly_jobs_alone, open_world, close_world),
-        cmocka_unit_test_setup_teardown(other_groups_stay_for_a_week_and_push_out_none_that_has_come_back, open_world,
+        cmocka_unit_test_setup_teardown(a_group_that_has_come_back_stays_although_it_began_after_a_flood, open_world,
+                                        close_world),
+        cmocka_unit_test_setup_teardown(new_groups_are_refused_until_some_have_been_stopped_for_a_while, open_world,
                                         close_world)};
 
     if (argc > 1) {

@@ -496,13 +496,18 @@ static void throwaway_groups_are_evicted_and_logged(void **state)
     set_config("offsets.topic.num.partitions", "1");
     assert_int_equal(door_create_topic(&d, "t", 1, 1, &topic), 0);
     commit("monthly", -1, topic, 0, 0);
+    unsigned n = 0;
+    for (; n < CONSUMER_GROUPS_KEPT / 5; n += THROWAWAY_BURST) { /* these stay, all but the last */
+        create_throwaway_groups(n);
+    }
+    door_run(&d, 1000);
     struct consumer share = {.group = "test-0s", .is_share = true};
     heartbeat(&share, "t", 0);
     assert_int_equal(run_share_group(share.group), 0);
     heartbeat(&share, "t", -1);
     door_run(&d, 1000);
     assert_int_equal(partition_fsm_queues(leader_partition(&topic)->fsm)->n, 1);
-    for (unsigned n = 0; n < CONSUMER_GROUPS_KEPT; n += THROWAWAY_BURST) {
+    for (; n < CONSUMER_GROUPS_KEPT; n += THROWAWAY_BURST) {
         create_throwaway_groups(n);
     }
     door_run(&d, 61000);
@@ -510,11 +515,11 @@ static void throwaway_groups_are_evicted_and_logged(void **state)
     door_run(&d, 11000);
     commit("new", -1, topic, 0, 1); /* any request starts an eviction */
     door_run(&d, 1000);
-    require(strstr(d.evicted_line, " groups=3 first=\"test-0s\" ") != NULL, "the log lacks the eviction",
+    require(strstr(d.evicted_line, " groups=3 first=\"test-2999\" ") != NULL, "the log lacks the eviction",
             d.evicted_line);
     assert_int_equal(partition_fsm_queues(leader_partition(&topic)->fsm)->n, 0);
-    assert_int_equal(committed("test-0", topic, 0), -1);
-    assert_int_equal(committed("test-9", topic, 0), 0);
+    assert_int_equal(committed("test-2999", topic, 0), -1);
+    assert_int_equal(committed("test-3009", topic, 0), 0);
     assert_int_equal(committed("monthly", topic, 0), 0);
     door_close(&d);
 }
