@@ -189,6 +189,7 @@ static Cairn__Command__PartitionMove *goal_new(const struct control *c, const st
     goal->n_nodes = m->n_nodes;
     goal->group = p->group;
     goal->revision = p->revision;
+    goal->by_number = m->replicas > 0;
     if (goal->disk == NULL) {
         goal->cancel = !has_nodes;
         return goal;

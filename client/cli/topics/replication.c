@@ -141,6 +141,26 @@ static void print_all_altered(const struct cli *cli, const struct replication_ar
     json_decref(topics);
 }
 
+/* A topic that has so many replicas already must not get more as nodes join. One partition stores that for all. */
+static int keep_numbers(struct cli *cli, const struct cairn_survey *s, uint32_t replicas)
+{
+    struct cairn_move *moves = calloc(s->partition_count + 1, sizeof *moves);
+    size_t n = 0;
+
+    if (moves == NULL) {
+        (void)fprintf(stderr, "cairn: out of memory\n");
+        return EXIT_FAILED;
+    }
+    for (const struct cairn_survey_partition *p = s->partitions; p < s->partitions + s->partition_count; p++) {
+        if (p->partition == 0 && p->replicas.count == replicas && p->move[0] == '\0' && p->leader_node != 0) {
+            moves[n++] = (struct cairn_move){.topic = p->topic, .replicas = replicas};
+        }
+    }
+    int rv = start_all(cli, moves, n, false);
+    free(moves);
+    return rv;
+}
+
 int replication_alter_all(struct cli *cli, const struct replication_args *a)
 {
     struct cairn_survey *s;
@@ -167,6 +187,9 @@ int replication_alter_all(struct cli *cli, const struct replication_args *a)
     }
     if (rv == EXIT_OK) {
         rv = check_and_start_all(cli, a, moves, n, shrinking);
+    }
+    if (rv == EXIT_OK && !a->dry_run) {
+        rv = keep_numbers(cli, s, a->replicas);
     }
     if (rv == EXIT_OK && a->wait && !a->dry_run) {
         rv = moves_follow(cli, moves, n);

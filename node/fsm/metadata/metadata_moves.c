@@ -156,7 +156,8 @@ static void aim(struct metadata_fsm *m, const Cairn__Command__PartitionMove *mov
     uint32_t n = 0;
 
     metadata_partition_changing(m, p);
-    if (!move->by_default && move->n_nodes != metadata_partition_wanted(p) && !MUTANT(DEFAULT_REPLICAS_BEAT_OPERATOR)) {
+    bool sets_number = move->by_number || move->n_nodes != metadata_partition_wanted(p);
+    if (sets_number && !move->by_default && !MUTANT(DEFAULT_REPLICAS_BEAT_OPERATOR)) {
         p->topic->default_replicas = 0; /* somebody has chosen a number */
     }
     for (size_t i = 0; i < move->n_nodes; i++) {

@@ -94,6 +94,17 @@ static void a_number_that_an_operator_chooses_later_stays(void **state)
     assert_true(topic_has("t", 2));
 }
 
+static void asking_for_the_present_number_keeps_it(void **state)
+{
+    start_one_node(0);
+    ask_for_replicas(0, 1);
+    (void)add_node(LOG_BYTES);
+    (void)add_node(LOG_BYTES);
+    WRITE_UNTIL(coordinators_have(3))
+    write_for(SETTLE_S);
+    assert_true(topic_has("t", 1));
+}
+
 static void copies_stop_at_their_limit_and_go_on_when_there_is_room(void **state)
 {
     start_one_node(0);
@@ -133,6 +144,7 @@ int main()
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_teardown(one_node_grows_to_three_and_survives_the_loss_of_the_first, teardown_backup),
         cmocka_unit_test_teardown(a_number_that_an_operator_chooses_later_stays, teardown_backup),
+        cmocka_unit_test_teardown(asking_for_the_present_number_keeps_it, teardown_backup),
         cmocka_unit_test_teardown(copies_stop_at_their_limit_and_go_on_when_there_is_room, teardown_backup),
         cmocka_unit_test_teardown(after_an_upgrade_only_the_internal_topics_grow, teardown_backup),
     };
