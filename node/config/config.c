@@ -174,6 +174,19 @@ static int read_file(struct load *l, const char *path, char **out)
     return rv;
 }
 
+/* The sample of earlier releases sets each key to its default. So these two lines are nobody's decision (I19). */
+static void ignore_former_offsets_retention(struct load *l, char *data)
+{
+    static const char lines[] = "Default: 10080.\noffsets.retention.minutes = 10080\n";
+    char *found = strstr(data, lines);
+
+    if (found != NULL) {
+        strchr(found, '\n')[1] = '#';
+        warn(l, "offsets.retention.minutes = 10080 is ignored, because it is from an earlier release's sample. Delete "
+                "it, or write 7d if offsets should expire");
+    }
+}
+
 static int load_file(struct load *l)
 {
     const char *path = l->file != NULL ? l->file : l->input->file_default;
@@ -197,6 +210,7 @@ static int load_file(struct load *l)
         return rv == ERR_NOMEM ? rv : ERR_CONFIG;
     }
     snprintf(l->c->file, sizeof l->c->file, "%s", path);
+    ignore_former_offsets_retention(l, data);
     uint32_t line = 1;
     char *rest = data;
     for (char *text = strsep(&rest, "\n"); rv == 0 && text != NULL; text = strsep(&rest, "\n"), line++) {

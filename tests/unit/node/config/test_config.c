@@ -194,6 +194,22 @@ static void quotes_around_a_path_or_a_name_stay_with_a_warning(void **state)
     assert_non_null(strstr(f->config.warning, "; flags: the quotes are part of the value of http.hosts"));
 }
 
+static void an_earlier_sample_does_not_make_offsets_expire(void **state)
+{
+    struct fixture *f = *state;
+
+    write_text(f, "# Optional. Allowed: a number from 1 to 5256000. Default: 10080.\noffsets.retention.minutes = 10080\n");
+    assert_loads(f, FLAGS(NODE, SEEDS), NULL);
+    assert_int_equal(f->config.offsets_retention_minutes, 0);
+    assert_non_null(strstr(f->config.warning, "write 7d"));
+    write_text(f, "# Optional. Allowed: a number from 1 to 5256000. Default: 10080.\noffsets.retention.minutes = 7d\n");
+    assert_loads(f, FLAGS(NODE, SEEDS), NULL);
+    assert_int_equal(f->config.offsets_retention_minutes, 10080);
+    write_text(f, "offsets.retention.minutes = 10080\n");
+    assert_loads(f, FLAGS(NODE, SEEDS), NULL);
+    assert_int_equal(f->config.offsets_retention_minutes, 10080);
+}
+
 static void the_file_is_the_flag_s_then_the_environment_s_then_the_default(void **state)
 {
     struct fixture *f = *state;
@@ -1024,6 +1040,7 @@ int main(void)
         TEST(flags_override_the_environment_overrides_the_file),
         TEST(values_are_accepted_as_compose_hands_them_over),
         TEST(quotes_around_a_path_or_a_name_stay_with_a_warning),
+        TEST(an_earlier_sample_does_not_make_offsets_expire),
         TEST(the_file_is_the_flag_s_then_the_environment_s_then_the_default),
         TEST(flags_come_with_equals_or_a_space_and_a_bool_alone),
         TEST(comments_blank_lines_spaces_dos_lines_and_a_byte_order_mark_are_fine),
