@@ -111,6 +111,7 @@ def a_copy_that_ends_early_fails(s):
     misspelt = """echo '{"key": "k", "value": "v", "header": []}'"""
     shell(s, f"{misspelt} | cairn produce copy --json", 1, "--input text")
     shell(s, """echo '{"value": "v", "partition": "1"}' | cairn produce copy --json""", 1, "not a whole number")
+    shell(s, "cairn consume missing --json | cairn produce copy --json", 1, "the input ends early")
     fill(s, "ledger", 1)
     s.open_transaction("first", "ledger")  # creates the coordinators
     producer = Producer(types.SimpleNamespace(cluster=s), "open")
@@ -132,8 +133,8 @@ def a_reader_that_leaves_commits_nothing(s):
     for count in 200, 50000:
         shell(s, f"cairn topic create jobs-{count} -p 1 && seq {count} | cairn produce jobs-{count}")
         consume = f"cairn consume jobs-{count} --group jobs-{count}"
-        # This reader has left before the pipe is empty, however slow the machine is.
-        shell(s, f"{consume} | {{ read -r line; }}", says="has left")
+        for reader in "{ read -r line; }", "head -n 1", "{ head -n 1; sleep 1; }":
+            shell(s, f"{consume} | {reader}", says="has left")
         same("the next run", shell(s, f"{consume} --count 2").stdout.split(), ["1", "2"])
         same("and the one after it", shell(s, f"{consume} --count 1 | cat").stdout.split(), ["3"])
 

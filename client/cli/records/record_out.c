@@ -11,8 +11,7 @@
 #include "client/cli/output/output.h"
 
 #define FLUSH_BYTES (256u << 10)
-#define DRAIN_POLL_MS 10
-#define READER_STAYS_MS 200
+#define DRAIN_POLL_MS 1
 
 bool record_out_init(struct record_out *out, struct cli *cli)
 {
@@ -48,8 +47,33 @@ bool record_out_mark(struct record_out *out, int32_t partition, int64_t offset)
     return out->size < FLUSH_BYTES || record_out_flush(out);
 }
 
+/* Returns whether the reader has taken everything. It gives up for good on one that takes nothing for --timeout, which
+ * may be waiting for this process to end. */
+static bool await_empty_pipe(struct record_out *out)
+{
+    uint64_t deadline_ns = 0;
+    int before = -1;
+    int unread = 0;
+
+    while (out->awaits_reader && !cli_interrupted(out->cli)) {
+        bool has_left = output_reader_left();
+
+        if (ioctl(STDOUT_FILENO, FIONREAD, &unread) != 0 || unread == 0 || has_left) {
+            return unread == 0;
+        }
+        if (unread != before) {
+            deadline_ns = clock_ns() + (out->cli->timeout_ms * 1000000ULL);
+            before = unread;
+        }
+        out->awaits_reader = clock_ns() <= deadline_ns;
+        (void)poll(&(struct pollfd){.fd = STDOUT_FILENO}, 1, DRAIN_POLL_MS);
+    }
+    return false;
+}
+
 bool record_out_flush(struct record_out *out)
 {
+    size_t n_joined = out->awaits_reader ? out->count - 1 : out->count; /* see record_out_was_taken() */
     size_t piece = output_piece_max();
     size_t written = 0;
     size_t at = 0;
@@ -60,8 +84,11 @@ bool record_out_flush(struct record_out *out)
     while (written < out->count) {
         size_t next = written + 1;
 
-        while (next < out->count && out->marks[next].end - at <= piece) {
+        while (next < n_joined && out->marks[next].end - at <= piece) {
             next++;
+        }
+        if (written == n_joined) {
+            (void)await_empty_pipe(out);
         }
         if (!output_piece(out->cli, out->text + at, out->marks[next - 1].end - at)) {
             break;
@@ -81,42 +108,19 @@ bool record_out_flush(struct record_out *out)
     return fseeko(out->stream, 0, SEEK_SET) == 0;
 }
 
-/* Returns early if the reader leaves. */
-static void watch_reader(int timeout_ms)
+void record_out_confirm_reading(struct record_out *out)
 {
-    (void)poll(&(struct pollfd){.fd = STDOUT_FILENO}, 1, timeout_ms);
-}
+    struct stat st;
 
-/* It gives up on a reader that takes nothing for --timeout, which may be waiting for this process to end. */
-static void await_empty_pipe(struct cli *cli)
-{
-    uint64_t deadline_ns = 0;
-    int before = -1;
-    int unread = 0;
-
-    while (ioctl(STDOUT_FILENO, FIONREAD, &unread) == 0 && unread > 0 && !output_reader_left()) {
-        if (unread != before) {
-            deadline_ns = clock_ns() + (cli->timeout_ms * 1000000ULL);
-            before = unread;
-        }
-        if (clock_ns() > deadline_ns || cli_interrupted(cli)) {
-            return;
-        }
-        watch_reader(DRAIN_POLL_MS);
-    }
+    out->awaits_reader = fstat(STDOUT_FILENO, &st) == 0 && S_ISFIFO(st.st_mode);
 }
 
 bool record_out_was_taken(struct record_out *out)
 {
-    struct stat st;
-
-    if (out->settled == out->records || fstat(STDOUT_FILENO, &st) != 0 ||
-        !(S_ISFIFO(st.st_mode) || S_ISSOCK(st.st_mode))) {
+    if (out->settled == out->records) {
         return true;
     }
-    await_empty_pipe(out->cli);
-    watch_reader(READER_STAYS_MS);
-    if (output_reader_left()) {
+    if ((out->ended || !await_empty_pipe(out)) && output_reader_left()) {
         return false;
     }
     out->settled = out->records;

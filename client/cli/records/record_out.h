@@ -25,6 +25,7 @@ struct record_out {
     size_t count;
     size_t capacity;
     uint64_t settled; /* @records when record_out_was_taken() was last true */
+    bool awaits_reader; /* see record_out_confirm_reading() */
     bool ended; /* a write has failed, or a signal came: nothing is written any more */
     /* What was written; also read when a signal comes. */
     _Atomic uint64_t records;
@@ -41,8 +42,10 @@ bool record_out_mark(struct record_out *out, int32_t partition, int64_t offset);
 /* Write the printed text, in whole records. False: an error, which output_end() will print, or a signal came. Then
  * @marks has the records that were not written. */
 bool record_out_flush(struct record_out *out);
-/* Whether the written records have reached their reader. A reader such as head takes more from a pipe than it uses,
- * and then leaves. So this waits until the pipe is empty, and a moment longer to see if the reader stays. */
+/* A reader such as head takes more from a pipe than it uses, and then leaves. One that comes back for more has used what
+ * it had. So after this call, each flush writes its last record to a pipe only when the reader has taken the others. */
+void record_out_confirm_reading(struct record_out *out);
+/* Whether the written records have reached their reader. It waits until that has taken the last one, or has left. */
 bool record_out_was_taken(struct record_out *out);
 
 #endif
