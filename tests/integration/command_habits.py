@@ -387,7 +387,7 @@ def losses_through_configs(u):
         "cluster config set log.retention.ms 7": "up to 2 records",
         "topic alter heir -c cleanup.policy=compact": "cannot be counted",
         "topic alter heir -c retention.bytes=0": "up to 2 records",
-        "topic alter heir -c once.partitioner=crc32": "moves keys",
+        "topic alter heir -c once.partitioner=crc32 --profile careful": "moves keys",
         "mirror alter m --copy-configs retention.ms": "cannot tell",
         "mirror alter m --local-configs retention.ms": "their own retention.ms at once",
     }.items():
@@ -413,6 +413,7 @@ def losses_through_configs(u):
         code, shown = u.at_terminal(line + " --profile careful", "n")
         check(code == 0, f"{line} deletes nothing, but asks: {shown}")
     u.run("config alter log.roll.ms= log.retention.bytes= deleted.topic.retention.ms=")
+    u.run("topic alter own -c once.partitioner=crc32", "moves keys")
     u.run("topic alter own -c retention.ms=1d", "confirm with --yes", 2)
     u.run("topic alter own -c retention.ms=1d --yes", "warning: topic own: this change deletes records")
     u.run("topic alter heir -c deletion.protection=true")

@@ -4,6 +4,7 @@
 
 #include <stdlib.h>
 #include <sys/param.h>
+#include <unistd.h>
 
 #include "client/cli/apply/plan.h"
 #include "client/cli/output/json.h"
@@ -133,6 +134,8 @@ static void add_reviewed(struct cli *cli, const ConfigLoss *loss, json_t *losses
         add_loss(losses, loss->topic, config_loss_unknown(loss->topic, loss->unknown), NULL, loss->even_if_empty);
     } else if (concerns_records(loss)) {
         (void)add_counted(cli, loss, text, losses);
+    } else if (loss->topic[0] != '\0') { /* it moves keys, or discards deduplication ids */
+        add_loss(losses, loss->topic, text, &(struct count){}, loss->even_if_empty);
     } else {
         add_loss(losses, loss->topic, text, NULL, loss->even_if_empty);
     }
@@ -244,10 +247,16 @@ void config_loss_warn(const json_t *losses)
     }
 }
 
-bool config_loss_is_destructive(const json_t *losses)
+bool config_loss_needs_confirmation(const struct cli *cli, const json_t *losses)
 {
+    bool always_asks = cli->profile_confirm && isatty(STDIN_FILENO) && cli->terminal_err;
+
     for (size_t i = 0; i < json_array_size(losses); i++) {
-        if (json_is_true(json_object_get(json_array_get(losses, i), "destructive"))) {
+        const json_t *loss = json_array_get(losses, i);
+        bool keeps_records =
+            json_is_true(json_object_get(loss, "counted")) && json_integer_value(json_object_get(loss, "records")) == 0;
+
+        if (json_is_true(json_object_get(loss, "destructive")) && (always_asks || !keeps_records)) {
             return true;
         }
     }
@@ -256,7 +265,7 @@ bool config_loss_is_destructive(const json_t *losses)
 
 int config_loss_confirm(struct cli *cli, bool yes, json_t *losses)
 {
-    if (yes || !config_loss_is_destructive(losses)) {
+    if (yes || !config_loss_needs_confirmation(cli, losses)) {
         return EXIT_OK;
     }
     config_loss_warn(losses);

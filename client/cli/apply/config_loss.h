@@ -17,8 +17,9 @@
 json_t *config_loss_find(struct cli *cli, const char *topic, const struct cairn_setting *changes, size_t n);
 /* The same if the configs in @copied (KEY[,..]) get the values of a mirror's source, and those in @local no longer. */
 json_t *config_loss_of_mirror(const struct arg_list *copied, const struct arg_list *local);
-bool config_loss_is_destructive(const json_t *losses);
-/* Before the change: if one of @losses is destructive, shows them, empties the list, and asks. Returns like
+/* Whether one of @losses may delete data. For the other destructive ones, only a profile with confirm = true asks. */
+bool config_loss_needs_confirmation(const struct cli *cli, const json_t *losses);
+/* Before the change: if @losses need a confirmation, shows them, empties the list, and asks. Returns like
  * cli_confirm(). */
 int config_loss_confirm(struct cli *cli, bool yes, json_t *losses);
 /* The text of a loss in @topic ("": any) that is not known, for the reason @why. Valid until apply_release(). */

@@ -225,7 +225,7 @@ static int run_set(struct cli *cli, const struct command *command, int argc, cha
     }
     json_t *losses = config_loss_find(cli, NULL, changes, n);
     unsigned flags = (a.dry_run ? CAIRN_CONFIG_DRY_RUN : 0u) | (a.force ? CAIRN_CONFIG_FORCE : 0u);
-    bool asks = !a.yes && !a.dry_run && config_loss_is_destructive(losses);
+    bool asks = !a.yes && !a.dry_run && config_loss_needs_confirmation(cli, losses);
 
     /* A change that the cluster refuses needs no confirmation. */
     if (asks && cairn_admin_set_configs(cli->client, changes, n, flags | CAIRN_CONFIG_DRY_RUN, cli_left_ms(cli), &error) != 0) {

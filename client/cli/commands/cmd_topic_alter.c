@@ -116,7 +116,7 @@ static int alter_dry_run(struct cli *cli, const char *name, const struct alter_a
 static int alter_configs(struct cli *cli, const char *name, const struct alter_args *a,
                          const struct cairn_setting *settings, json_t *losses)
 {
-    bool asks = !a->yes && config_loss_is_destructive(losses);
+    bool asks = !a->yes && config_loss_needs_confirmation(cli, losses);
     enum admin_alter_mode mode = a->yes || asks ? ADMIN_ALTER_CONFIRMED : ADMIN_ALTER;
     struct cairn_error error;
 
