@@ -370,8 +370,8 @@ static void configured(struct shard_op *shard_op)
 
 static bool retention_equal(const struct retention_limits *a, const struct retention_limits *b)
 {
-    return a->ms == b->ms && a->bytes == b->bytes && a->by_timestamp == b->by_timestamp && a->source == b->source &&
-           a->ahead_ms == b->ahead_ms;
+    return a->ms == b->ms && a->bytes == b->bytes && a->by_timestamp == b->by_timestamp &&
+           a->kafka_segment_ms == b->kafka_segment_ms && a->ahead_ms == b->ahead_ms;
 }
 
 static bool settings_equal(const struct partition_settings *a, const struct partition_settings *b)
@@ -394,8 +394,9 @@ static struct retention_limits retention_of(const struct metadata_topic *t, cons
         .ahead_ms = rules->timestamp_after_max_ms != INT64_MAX ? rules->timestamp_after_max_ms : RETENTION_AHEAD_MS,
     };
 
-    if (t->mirroring.state != MIRROR_NONE) { /* only Cairn tells a mirror the origin of a topic */
-        limits.source = uuid_is_nil(&t->origin_id) ? RETENTION_SOURCE_KAFKA : RETENTION_SOURCE_CAIRN;
+    /* Only Cairn tells a mirror the origin of a topic. */
+    if (t->mirroring.state != MIRROR_NONE && uuid_is_nil(&t->origin_id)) {
+        limits.kafka_segment_ms = strtoll(metadata_topic_config(t, "segment.ms"), nullptr, 10);
     }
     return limits;
 }

@@ -100,7 +100,7 @@ def sessions_and_locks(s):
     two.close()
     one.gets({2: 2, 3: 2, 4: 2})
     one.says(0, ACCEPT, REJECT, 0)
-    s.set("share.record.lock.duration.ms=100")
+    s.set("share.record.lock.duration.ms=100", "share.delivery.count.limit=5")
     one.says(3, RENEW, RENEW)
     for wanted in {3: 3, 4: 3}, {3: 4, 4: 4}, {3: 5}, {4: 5}:
         one.gets(wanted)

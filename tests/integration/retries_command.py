@@ -39,22 +39,10 @@ def starts(document):
     return [q["start_offset"] for q in document["queues"] if q["kind"] == 0]
 
 
-def waiting_records_need_a_choice(cairn):
-    cairn.run("topic create idle --partitions 1")
-    cairn.run("group retries first on")
-    cairn.until("config get group.first.share.auto.offset.reset", says="earliest")
+def a_new_group_starts_at_the_beginning(cairn):
     fill(cairn, "pay", 20, 30)
-    fill(cairn, "other", 1)
-    cairn.until("group retries new on", 1, says='50 in "pay"')
-    cairn.run("group retries new on --topic other", 1, says="--from earliest")
-    cairn.run("topic describe new.retry", 1)
-    cairn.run("group retries second on --topic idle")
-    cairn.run("group retries first on")
-    cairn.run("config set group.new.retries.enable=true")
-    cairn.until("group retries new on", says='50 in "pay"')
-    done = cairn.attempt("group retries new on --topic pay --json")
-    document = json.loads(done.stdout)
-    equal([done.stderr, document["skipped"], len(document["warnings"])], ["", [{"topic": "pay", "records": 50}], 1])
+    equal(cairn.json("group retries new on")["warnings"], [])
+    cairn.until("config get group.new.share.auto.offset.reset", says="earliest")
     for start in "latest", "earliest":
         equal(cairn.json(f"group retries new on --from {start}")["warnings"], [])
         cairn.until("config get group.new.share.auto.offset.reset", says=start)
@@ -66,6 +54,8 @@ def waiting_records_need_a_choice(cairn):
 def a_share_group_takes_over(cairn):
     fill(cairn, "orders", 5, 5, 5, 0)
     cairn.run("group retries next on --from-group nobody", 1, says="nobody")
+    cairn.run("group reset-offsets old --topic orders --to-offset 6 --execute -y", 1, says="ends at offset 5")
+    cairn.run("group reset-offsets old --topic orders --to-offset 5", says="out of range in orders:3")
     cairn.run("group reset-offsets old --topic orders:0,1 --to-offset 3 --execute -y")
     cairn.run("group retries old on --from-group old", 1, says="is a consumer group")
     cairn.run("group retries old on --from earliest", says="no effect on a consumer group")
@@ -127,7 +117,7 @@ def forbidden_retry_topic_is_named(env):
 
 CASES = [
     settings_outlast_off,
-    waiting_records_need_a_choice,
+    a_new_group_starts_at_the_beginning,
     a_share_group_takes_over,
     order_is_claimed_only_for_share_groups,
 ]

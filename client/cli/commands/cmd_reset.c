@@ -77,6 +77,7 @@ struct reset {
     bool share; /* a share group has start offsets in place of committed ones */
     bool is_new;
     bool has_had_members; /* otherwise its consumers assign partitions themselves, if there are any yet */
+    bool was_out_of_range; /* in some partition */
     bool rewinds_retries; /* the preview finds the new offsets of GROUP.retry */
     enum reset_kind kind;
     int64_t number; /* an offset, a number of records, or a time in ms */
@@ -369,9 +370,20 @@ static int item_plan(struct reset *r, struct plan_item *item)
     } else if (r->kind == SHIFT_BY) {
         to = (item->before >= 0 ? item->before : there.log_start) + r->number;
     }
-    to = to < there.log_start ? there.log_start : to;
+    if (r->kind == TO_OFFSET && to > there.high_watermark && MAX(item->before, there.log_start) < there.high_watermark) {
+        (void)fprintf(stderr,
+                      "cairn: nothing was changed: %s:%d ends at offset %lld, before %lld. To skip all its records, use "
+                      "--to-latest. To reset only some partitions, use --topic NAME:N\n",
+                      escaped(item->topic), item->partition, (long long)there.high_watermark, (long long)to);
+        return EXIT_FAILED;
+    }
     item->first = there.log_start;
-    item->after = to > there.high_watermark ? there.high_watermark : to;
+    item->after = MIN(MAX(to, there.log_start), there.high_watermark);
+    if (item->after != to && !r->was_out_of_range) {
+        r->was_out_of_range = true;
+        cli_warnf("offset %lld is out of range in %s:%d. Each such partition gets its nearest offset, here %lld",
+                  (long long)to, item->topic, item->partition, (long long)item->after);
+    }
     return EXIT_OK;
 }
 
@@ -631,7 +643,8 @@ const struct command command_group_reset_offsets = {
                 "  cairn group reset-offsets billing --all-topics --time 2026-01-31T12:00:00Z\n"
                 "  cairn group reset-offsets billing --topic orders --shift-by -100\n",
     .notes = "The command only shows the new offsets; --no-dry-run sets them. If an offset is before the first "
-             "record, the group continues at the first record; if it is after the end, at the end. The last 6 ms "
+             "record, the group continues at the first record; if it is after the end, at the end, but "
+             "--to-offset fails if that would skip records. The last 6 ms "
              "before 1970 are refused as times, because -1 to -6 have special meanings in Kafka's ListOffsets. A "
              "share group gets every record from the new offset on again, with new attempts, and --all-topics selects "
              "all partitions of the topics that it has read. With --all-topics, a rewind also replays the retries "

@@ -44,11 +44,11 @@ static const struct arg args[] = {
     {"order", 0, ARG_TEXT, offsetof(struct retries_args, order), "key|partition|none",
      "share groups: deliver one record per key or partition at a time (default none)"},
     {"from", 0, ARG_TEXT, offsetof(struct retries_args, start.from), "earliest|latest",
-     "share groups: start at the beginning or at the end of the topics; required if they have records"},
+     "share groups: start at the beginning or at the end of the topics (earliest)"},
     {"from-group", 0, ARG_TEXT, offsetof(struct retries_args, start.from_group), "GROUP",
      "share groups: start at the offsets of this stopped consumer group; --from applies where it has none"},
     {"topic", 't', ARG_LIST, offsetof(struct retries_args, start.topics), "NAME",
-     "take offsets from, or look for waiting records in, only this topic; can be given more than once"},
+     "with --from-group: take offsets from only this topic; can be given more than once"},
     {"partitions", 0, ARG_U32, offsetof(struct retries_args, partitions), "N",
      "partitions of a new GROUP.retry (default 1)"},
     {"deliver-existing", 0, ARG_FLAG, offsetof(struct retries_args, deliver_existing), NULL,
@@ -239,36 +239,21 @@ static bool chooses_start(const struct retries_args *a)
     return a->start.from != NULL || a->start.from_group != NULL;
 }
 
-/* The nodes of 0.8.0 do not say it. */
-static bool lacks_start(struct cli *cli, const char *group, const Cairn__Native__DescribeQueuesResponse *m)
-{
-    return m->start_is_unset || !is_configured(cli, group, "share.auto.offset.reset");
-}
-
-/* A new share group starts at the beginning if no record waits. Otherwise only the user knows whether the waiting
- * records are work to do or history. */
+/* libcairn's workers want to see a choice, and the nodes of 0.8.0 would start at the end. */
 static int choose_start(struct cli *cli, const char *group, struct retries_args *a)
 {
     Cairn__Native__DescribeQueuesResponse *m = NULL;
     struct cairn_error error;
-    char text[SKIPPED_TEXT_SIZE];
-    int rv = EXIT_OK;
 
     if (admin_describe_queues(cli->client, group, cli->timeout_ms, &m, &error) != 0) {
         return cli_fail(&error);
     }
-    if (lacks_start(cli, group, m) && !has_share_queue(m) && ask_type(cli, group) != GROUP_CONSUMER) {
-        json_t *waiting = share_start_count_skipped(cli, &a->start, group, m, text);
-        if (waiting == NULL) {
-            a->start.from = "earliest";
-        } else if (!m->retries) { /* otherwise this only changes or repairs a group, and the report warns */
-            (void)fprintf(stderr, "cairn: nothing was changed: %s. A consumer group ignores it\n", text);
-            rv = EXIT_FAILED;
-        }
-        json_decref(waiting);
+    bool lacks_start = m->start_is_unset || !is_configured(cli, group, "share.auto.offset.reset");
+    if (lacks_start && !has_share_queue(m) && ask_type(cli, group) != GROUP_CONSUMER) {
+        a->start.from = "earliest";
     }
     cairn__native__describe_queues_response__free_unpacked(m, NULL);
-    return rv;
+    return EXIT_OK;
 }
 
 /* All that must be done before the configs are set, because a worker may be waiting for those. */
@@ -306,40 +291,20 @@ static int prepare(struct cli *cli, const char *group, struct retries_args *a)
     return share_start_apply(cli, group, &a->start);
 }
 
-/* Returns the rows of share_start_count_skipped(), or NULL. */
-static json_t *warn_of_start(struct cli *cli, const char *group, const struct retries_args *a,
-                             const Cairn__Native__DescribeQueuesResponse *m)
-{
-    char text[SKIPPED_TEXT_SIZE];
-
-    if (chooses_start(a)) {
-        share_start_check(&a->start, group, m);
-        return NULL;
-    }
-    if (!lacks_start(cli, group, m)) {
-        return NULL;
-    }
-    json_t *skipped = share_start_count_skipped(cli, &a->start, group, m, text);
-    if (skipped == NULL || ask_type(cli, group) == GROUP_CONSUMER) {
-        json_decref(skipped);
-        return NULL;
-    }
-    cli_warn(text);
-    return skipped;
-}
-
 static void report(struct cli *cli, const char *group, bool on, const struct retries_args *a,
                    const Cairn__Native__DescribeQueuesResponse *m)
 {
     enum group_type type = m->ordered && !has_share_queue(m) ? ask_type(cli, group) : GROUP_UNKNOWN;
 
+    if (chooses_start(a)) {
+        share_start_check(&a->start, group, m);
+    }
     if (cli->json) {
-        json_t *skipped = on ? warn_of_start(cli, group, a, m) : NULL;
         json_t *document = message_json(m);
         if (type == GROUP_CONSUMER) {
             cli_warn(ORDER_HAS_NO_EFFECT);
         }
-        json_object_set_new(document, "skipped", skipped != NULL ? skipped : json_array());
+        json_object_set_new(document, "skipped", json_array()); /* scripts may read it */
         json_object_set_new(document, "warnings", json_array());
         json_print(document);
         return;
@@ -351,9 +316,6 @@ static void report(struct cli *cli, const char *group, bool on, const struct ret
                escaped(a->start.from_group), a->start.count, a->start.count == 1 ? "" : "s");
     }
     (void)fflush(stdout);
-    if (on) {
-        json_decref(warn_of_start(cli, group, a, m));
-    }
     if (on && cli->terminal_err && !is_configured(cli, group, "lag.objective.seconds")) {
         (void)fprintf(stderr,
                       "To be alerted when its records are late, run: cairn config alter "
@@ -441,8 +403,7 @@ const struct command command_group_retries = {
              "outage. With on, it creates the topics GROUP.failed, GROUP.retry and dlq.GROUP, which keep finished records for "
              "30 days. With off, the topics stay, and the attempts and delays are saved for the next on, as "
              "group.GROUP:saved.*. "
-             "--from and --from-group do not move a group that has already started. Without them, a new group starts at "
-             "the beginning, but the command refuses if records are waiting in any topic, or in those of --topic. "
+             "--from and --from-group do not move a group that has already started. "
              "To be alerted when records are late, also set group.GROUP.lag.objective.seconds.",
     .args = args,
     .run = run,

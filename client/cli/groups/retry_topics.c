@@ -15,7 +15,7 @@ struct tally {
     int32_t offline; /* the first partition that could not be counted; -1: there is none */
 };
 
-bool retry_topic_keeps_failures(const struct cairn_topic_info *topic)
+static bool retry_topic_keeps_failures(const struct cairn_topic_info *topic)
 {
     for (size_t i = 0; i < topic->config_count; i++) {
         if (strcmp(topic->configs[i].name, KEEPS_FAILURES) == 0) {

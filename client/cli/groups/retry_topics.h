@@ -12,7 +12,6 @@ struct existing_records {
     char text[768];     /* what was found; "": the topic does not exist, or is a topic for retries already */
 };
 
-bool retry_topic_keeps_failures(const struct cairn_topic_info *topic);
 /* Looks at the topic whose name is @group and @suffix. Returns EXIT_OK, or the exit code after it has printed the
  * error. */
 int retry_topic_inspect(struct cli *cli, const char *group, const char *suffix, struct existing_records *out);

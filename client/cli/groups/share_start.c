@@ -1,26 +1,15 @@
 #include "client/cli/groups/share_start.h"
 
-#include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/param.h>
 
 #include "client/cli/groups/queue_print.h"
-#include "client/cli/groups/retry_topics.h"
 #include "client/src/admin/admin_reset.h"
-
-#define COUNTING_MS 3000U /* then the count is incomplete */
-#define COUNTED_TOPICS_MAX 100
-#define NAMED_TOPICS_MAX 5
-
-static bool is_own_topic(const char *group, const char *topic, const char *suffix)
-{
-    return strncmp(topic, group, strlen(group)) == 0 && strcmp(topic + strlen(group), suffix) == 0;
-}
 
 static bool is_retry_topic(const char *group, const char *topic)
 {
-    return is_own_topic(group, topic, ".retry");
+    return strncmp(topic, group, strlen(group)) == 0 && strcmp(topic + strlen(group), ".retry") == 0;
 }
 
 static bool is_chosen(const struct share_start *start, const char *topic)
@@ -43,8 +32,6 @@ static int64_t find_offset(const struct cairn_topic_partition *all, size_t count
     }
     return -1;
 }
-
-/* ---- the offsets of a consumer group ----------------------------------------------------------------------------- */
 
 static int refuse_source(const struct share_start *start, const char *why)
 {
@@ -193,93 +180,4 @@ void share_start_check(const struct share_start *start, const char *group,
                   "\"cairn group describe %s\"",
                   start->from_group, start->from_group);
     }
-}
-
-/* ---- the records that a group skips ------------------------------------------------------------------------------ */
-
-static bool has_begun(const Cairn__Native__DescribeQueuesResponse *m, const char *topic, uint32_t partition)
-{
-    for (size_t i = 0; i < m->n_queues; i++) {
-        const Cairn__Native__QueueStatus *q = m->queues[i];
-        if (q->kind == SHARE_QUEUE && q->partition == partition && strcmp(q->topic, topic) == 0) {
-            return true;
-        }
-    }
-    return false;
-}
-
-/* False: some of its records may not be counted. */
-static bool count_topic(struct cli *cli, const Cairn__Native__DescribeQueuesResponse *m, const char *name,
-                        uint64_t deadline_ns, json_t *skipped)
-{
-    struct cairn_topic_info *topic;
-    uint64_t now_ns = clock_ns();
-    json_int_t records = 0;
-    bool is_complete = true;
-
-    if (now_ns >= deadline_ns ||
-        cairn_admin_describe_topic(cli->client, name, (uint32_t)((deadline_ns - now_ns) / 1000000) + 1, &topic, NULL) !=
-            0) {
-        return false;
-    }
-    for (uint32_t i = 0; i < topic->partition_count && !retry_topic_keeps_failures(topic); i++) {
-        if (!has_begun(m, name, i)) {
-            records += topic->partitions[i].high_watermark - topic->partitions[i].log_start;
-            is_complete &= topic->partitions[i].high_watermark >= 0;
-        }
-    }
-    if (records > 0) {
-        json_array_append_new(skipped, json_pack("{s:s, s:I}", "topic", name, "records", records));
-    }
-    cairn_topic_info_free(topic);
-    return is_complete;
-}
-
-static void describe_skipped(const json_t *skipped, bool is_complete, char text[SKIPPED_TEXT_SIZE])
-{
-    size_t n = json_array_size(skipped);
-    int at = snprintf(text, SKIPPED_TEXT_SIZE,
-                      "a new share group would skip the records that wait in the topics that it reads");
-
-    for (size_t i = 0; i < MIN(n, NAMED_TOPICS_MAX); i++) {
-        const json_t *row = json_array_get(skipped, i);
-        at += snprintf(text + at, SKIPPED_TEXT_SIZE - (size_t)at, "%s %" JSON_INTEGER_FORMAT " in \"%.249s\"",
-                       i == 0 ? ":" : ",", json_integer_value(json_object_get(row, "records")),
-                       json_string_value(json_object_get(row, "topic")));
-    }
-    (void)snprintf(text + at, SKIPPED_TEXT_SIZE - (size_t)at,
-                   ".%s To choose the start, add --from earliest, --from latest or --from-group NAME",
-                   is_complete && n <= NAMED_TOPICS_MAX ? "" : " There may be more: name its topics with --topic.");
-}
-
-/* A group that has not started has told nobody which topics it will read. */
-json_t *share_start_count_skipped(struct cli *cli, const struct share_start *start, const char *group,
-                                  const Cairn__Native__DescribeQueuesResponse *m, char text[SKIPPED_TEXT_SIZE])
-{
-    uint64_t deadline_ns = clock_ns() + COUNTING_MS * UINT64_C(1000000);
-    struct cairn_topic_list *list = NULL;
-    json_t *skipped = json_array();
-    bool is_complete = true;
-
-    for (size_t i = 0; i < start->topics.count; i++) {
-        is_complete &= count_topic(cli, m, start->topics.items[i], deadline_ns, skipped);
-    }
-    if (start->topics.count == 0 && !has_share_queue(m)) {
-        is_complete =
-            cairn_admin_list_topics(cli->client, COUNTING_MS, &list, NULL) == 0 && list->count <= COUNTED_TOPICS_MAX;
-    }
-    for (size_t i = 0; list != NULL && i < MIN(list->count, COUNTED_TOPICS_MAX); i++) {
-        const char *name = list->topics[i].name;
-        if (strncmp(name, "__", 2) != 0 && !is_own_topic(group, name, ".retry") &&
-            !is_own_topic(group, name, ".failed")) {
-            is_complete &= count_topic(cli, m, name, deadline_ns, skipped);
-        }
-    }
-    cairn_topic_list_free(list);
-    if (is_complete && json_array_size(skipped) == 0) {
-        json_decref(skipped);
-        return NULL;
-    }
-    describe_skipped(skipped, is_complete, text);
-    return skipped;
 }

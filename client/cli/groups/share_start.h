@@ -1,5 +1,5 @@
-/* Where "cairn group retries" starts a share group, and what the group skips if the user does not say. A partition that
- * the group has begun to read never changes, so a deployment script may repeat the command. */
+/* Where "cairn group retries" starts a share group. A partition that the group has begun to read never changes, so a
+ * deployment script may repeat the command. */
 #ifndef CAIRN_CLI_GROUPS_SHARE_START_H
 #define CAIRN_CLI_GROUPS_SHARE_START_H
 
@@ -26,10 +26,5 @@ void share_start_close(struct share_start *start);
 /* For the report. @m describes the group afterwards. */
 void share_start_check(const struct share_start *start, const char *group,
                        const Cairn__Native__DescribeQueuesResponse *m);
-/* What a group that starts at the end would skip now: an array of {"topic": NAME, "records": N}, or NULL if there is
- * certainly nothing. @text says what to do about it. */
-#define SKIPPED_TEXT_SIZE 2048
-json_t *share_start_count_skipped(struct cli *cli, const struct share_start *start, const char *group,
-                                  const Cairn__Native__DescribeQueuesResponse *m, char text[SKIPPED_TEXT_SIZE]);
 
 #endif

@@ -303,6 +303,8 @@ static bool derive(const struct metadata_fsm *m, const struct own *own, struct q
     r->copies = strcmp(TEXT(DEAD_COPIES), "true") == 0;
     r->retries = strcmp(TEXT(RETRIES), "true") == 0;
     bool drops_by_default = own->values[CLUSTER_CONFIG_QUEUE_RETRIES] == NULL && TEXT(DEAD_TOPIC)[0] == '\0';
+    r->keeps_failures = drops_by_default && own->values[CLUSTER_CONFIG_QUEUE_ATTEMPTS] == NULL &&
+                        cluster_config_if_set(m, CLUSTER_CONFIG_ALL_QUEUE_ATTEMPTS) == NULL;
     r->start_is_unset = own->values[CLUSTER_CONFIG_QUEUE_START] == NULL;
     r->rules_are_unset = !r->retries && (drops_by_default || own->values[CLUSTER_CONFIG_QUEUE_ISOLATION] == NULL);
     return find_topic(m, TEXT(DEAD_TOPIC), "", &r->dead) && find_topic(m, r->group, QUEUE_RETRY_SUFFIX, &r->retry) &&

@@ -34,6 +34,7 @@ struct queue_rules {
     bool adaptive; /* deliveries are sized to the member's speed */
     bool copies; /* dead letters have key, value and headers */
     bool retries;
+    bool keeps_failures; /* nobody has said what comes after the last attempt, so further ones do */
     bool start_is_unset; /* these two: see DescribeQueuesResponse */
     bool rules_are_unset;
     struct queue_topic failed, retry, dead;

@@ -7,17 +7,27 @@
 #include "node/fsm/partition/partition_tier.h"
 #include "proto/base/mutant.h"
 
-static bool counts_from_append(const struct batch_part *part, int64_t end, const struct partition_fsm *p,
-                               const struct retention_limits *limits)
+/* For how long its append may keep a record after its timestamp has become too old. */
+static int64_t grace_ms(int64_t end, const struct partition_fsm *p, const struct retention_limits *limits)
 {
-    if (limits->by_timestamp) {
-        return false;
+    bool is_copy = follow_is_following(p) || end <= follow_state_of(p)->copied_end;
+
+    if (limits->by_timestamp || (is_copy ? MUTANT(COPIES_AGE_BY_TIMESTAMP) : MUTANT(AGE_IGNORES_ARRIVAL))) {
+        return 0;
     }
-    if (limits->source == RETENTION_NO_SOURCE || (!follow_is_following(p) && end > follow_state_of(p)->copied_end)) {
-        return !MUTANT(AGE_IGNORES_ARRIVAL);
+    /* Kafka keeps a segment for its newest timestamp, and that is at most segment.ms after its first one. */
+    if (is_copy && limits->kafka_segment_ms > 0) {
+        return limits->kafka_segment_ms;
     }
-    /* If a Cairn cluster still had records with such old timestamps, they had arrived there later. */
-    return limits->source == RETENTION_SOURCE_CAIRN && part->last_ms - part->newest_ms > limits->ms;
+    return INT64_MAX;
+}
+
+/* INT64_MAX: never. */
+static int64_t time_after(int64_t time_ms, int64_t duration_ms)
+{
+    int64_t sum_ms;
+
+    return ckd_add(&sum_ms, time_ms, duration_ms) ? INT64_MAX : sum_ms;
 }
 
 /* A timestamp far in the future is ignored until then, or one wrong clock of a producer would keep the log for ever. */
@@ -32,28 +42,21 @@ static int64_t timestamp_of(const struct batch_part *part, const struct retentio
 int64_t retention_expiry_ms(const struct batch_part *part, int64_t end, const struct partition_fsm *p,
                             const struct retention_limits *limits, int64_t now_ms)
 {
-    int64_t stay_ms = limits->ms;
-    int64_t by_timestamp_ms;
-    int64_t by_append_ms;
-
-    if (limits->ms < 0 || ckd_add(&by_timestamp_ms, timestamp_of(part, limits, now_ms), limits->ms)) {
+    if (limits->ms < 0) {
         return INT64_MAX;
     }
+    int64_t by_timestamp_ms = time_after(timestamp_of(part, limits, now_ms), limits->ms);
+
     /* The time of entries does not go back. So if an earlier leader's clock was ahead, new appends are in the future.
      * One that is far in the future does not count: that clock was wrong. */
     if (part->last_ms - now_ms > RETENTION_AHEAD_MS || MUTANT(DELETE_OLD_AT_ONCE)) {
         return by_timestamp_ms;
     }
-    if (!counts_from_append(part, end, p, limits)) {
-        if (limits->is_preview) {
-            return by_timestamp_ms;
-        }
-        stay_ms = MIN(stay_ms, RETENTION_STAY_MS);
-    }
-    if (ckd_add(&by_append_ms, part->last_ms, stay_ms)) {
-        return INT64_MAX;
-    }
-    return MAX(by_timestamp_ms, by_append_ms);
+    int64_t by_append_ms = time_after(part->last_ms, limits->ms);
+    int64_t grace_end_ms = time_after(MAX(by_timestamp_ms, 0), grace_ms(end, p, limits));
+    int64_t stay_end_ms = limits->is_preview ? 0 : time_after(part->last_ms, RETENTION_STAY_MS);
+
+    return MAX(by_timestamp_ms, MIN(by_append_ms, MAX(grace_end_ms, stay_end_ms)));
 }
 
 /* A known bug for the simulator to find. */

@@ -12,24 +12,23 @@
 #define RETENTION_GROWTH_PART_COMPACTED 32
 #define RETENTION_GROWTH_MIN_BYTES (1 << 20)
 
-/* Whose records a mirror has copied into the partition. */
-enum retention_source { RETENTION_NO_SOURCE, RETENTION_SOURCE_KAFKA, RETENTION_SOURCE_CAIRN };
-
 struct retention_limits {
     int64_t ms; /* these two: -1 is no limit */
     int64_t bytes;
     bool by_timestamp; /* retention.by.timestamp */
     bool is_preview;   /* what waits only for RETENTION_STAY_MS counts as deleted */
-    enum retention_source source;
+    int64_t kafka_segment_ms; /* the segment.ms of the Kafka topic that a mirror has copied; 0: there is none */
     int64_t ahead_ms; /* a timestamp counts while it is in the future, if it was at most so far ahead at its append */
 };
 
 /* The time after which @part, which ends before the offset @end, is too old. INT64_MAX: never.
  *
- * A record's age counts from the later of its timestamp and its append (I19). A restore keeps the times of appends, but
- * a mirror cannot know them, so its copies count from their timestamps, as all records do with @limits->by_timestamp.
- * Consumers shall read those too: none goes within RETENTION_STAY_MS of its append, or within @limits->ms if that is
- * shorter. */
+ * A record's age counts from the later of its timestamp and its append (I19), also if it is a mirror's copy: it has
+ * arrived at the source no later than here. Only Kafka has a rule that says more, because it goes by the timestamps of
+ * whole segments. With @limits->by_timestamp, the append does not count.
+ *
+ * Consumers shall read records with old timestamps too: none goes within RETENTION_STAY_MS of its append, or within
+ * @limits->ms if that is shorter. */
 int64_t retention_expiry_ms(const struct batch_part *part, int64_t end, const struct partition_fsm *p,
                             const struct retention_limits *limits, int64_t now_ms);
 

@@ -1,7 +1,7 @@
 /* The job that finds the unread records that a promotion would cost.
  *
  * Kafka deletes whole segments, so it serves records long after their retention. A mirrored topic keeps them as long as
- * its source does. After the promotion its own retention deletes them within minutes. A retention that is a local
+ * its source does. After the promotion its own retention may delete them within minutes. A retention that is a local
  * config does so at once, and then only the source has them.
  *
  * It also compares the log starts, which are the same if the retention is not local. */

@@ -100,7 +100,7 @@ void queue_retain(struct partition *p, int64_t *start)
     }
     queues_for_each (q, partition_fsm_queues(p->fsm)) {
         if ((q->kind == QUEUE_DEAD || q->kind == QUEUE_FAILED) && !queue_is_dormant(p->replica.shard, q)) {
-            *start = MIN(*start, queue_start(q));
+            *start = MUTANT(FINISHED_RECORDS_HELD) ? 0 : MIN(*start, queue_start(q));
         }
     }
     if (shard_queues(p->replica.shard) == NULL) {

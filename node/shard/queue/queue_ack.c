@@ -33,6 +33,10 @@ static void fail(struct queue_desk *d, uint32_t i, struct failure f, struct queu
     } else if (d->rules->dead.name[0] != '\0') {
         item.reason = (char *)(uintptr_t)f.reason;
         queue_change_add(change, &item, QUEUE_LEAVING);
+    } else if (!f.final && d->rules->keeps_failures && !MUTANT(DEFAULT_LIMIT_DROPS)) {
+        item.attempts = d->rules->attempts; /* Kafka's delivery count has only 16 bits */
+        item.delay_ms = MIN(MAX(f.delay_ms, d->rules->backoff_max_ms), QUEUE_DELAY_MAX_MS);
+        queue_change_add(change, &item, QUEUE_READY);
     } else {
         queue_change_mark(change, item.offset, QUEUE_DONE);
         queue_count_drop(f.final || MUTANT(FAILURE_COUNTS_AS_REJECTED), change);

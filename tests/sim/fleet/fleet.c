@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "node/fsm/metadata/queue_rules.h"
 #include "node/cluster/cluster_internal.h"
 #include "node/control/control_internal.h"
 #include "node/shard/shard_internal.h"
@@ -31,6 +32,7 @@
 #define CONVERGE_WAITS_MAX 4           /* of that length, while restore points are still being taken */
 #define LULL_NS (5 * SIM_S)            /* after an election, followers on a crowded host learn of its commit so late */
 #define REPLACE_LIMIT_NS (60 * SIM_S)  /* until corrupt replicas have successors that know everything */
+#define RETRIES_CHECKED_NS (6 * SIM_S) /* by then their partitions have heard their groups' offsets */
 #define CHECKED_NS (2 * SIM_S)         /* by then each partition was checked for old records */
 #define VERIFY_LIMIT_NS (20 * SIM_S)   /* until everything was read once more */
 #define SEGMENT_READ_NS (20 * SIM_MS)  /* ... and for each tiered segment, which takes a request of its own */
@@ -554,6 +556,16 @@ static void verify(struct fleet *c, const char *host)
     fleet_check_final(c);
 }
 
+static bool limits_held_retries(const struct metadata_fsm *m)
+{
+    metadata_for_each_partition (p, m) {
+        if (p->topic->rules.retention_bytes >= 0 && queue_unfinished_hold(p->topic) == UNFINISHED_RETRIES) {
+            return true;
+        }
+    }
+    return false;
+}
+
 void fleet_check_final(struct fleet *c)
 {
     struct node *nodes[ORACLE_NODES_MAX];
@@ -563,9 +575,12 @@ void fleet_check_final(struct fleet *c)
     while (is_lost(&c->nodes[i])) {
         i++;
     }
+    if (limits_held_retries(cluster_metadata(node_cluster(c->nodes[i].node)))) {
+        sim_world_run_for(c->world, RETRIES_CHECKED_NS);
+    }
     oracle_final_topics(c->oracle, cluster_metadata(node_cluster(c->nodes[i].node)));
-    oracle_final_retention(c->oracle, cluster_metadata(node_cluster(c->nodes[i].node)));
     live_nodes(c, nodes);
+    oracle_final_retention(c->oracle, cluster_metadata(node_cluster(c->nodes[i].node)), nodes, c->n);
     oracle_final_states(c->oracle, nodes, c->n);
 }
 

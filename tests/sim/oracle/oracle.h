@@ -355,7 +355,7 @@ void oracle_real_final(struct oracle *o);
 void oracle_final_states(struct oracle *o, struct node *const *nodes, unsigned n);
 void oracle_final_topics(struct oracle *o, const struct metadata_fsm *m);
 /* Partitions have deleted what their topics' settings say, and nothing else. */
-void oracle_final_retention(struct oracle *o, const struct metadata_fsm *m);
+void oracle_final_retention(struct oracle *o, const struct metadata_fsm *m, struct node *const *nodes, unsigned n);
 
 /* Node @i has an empty disk, on which it may have replicas with new ids. */
 void oracle_node_replaced(struct oracle *o, unsigned i);

@@ -2,13 +2,18 @@
  * command that moved a log start is compared with the batches before it, and with the settings of the topic. */
 #include <assert.h>
 #include <inttypes.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/param.h>
 
-#include "node/fsm/metadata/queue_rules.h"
+#include "node/cluster/cluster.h"
+#include "node/fsm/consumer/consumer_groups.h"
 #include "node/fsm/metadata/metadata_fsm.h"
+#include "node/fsm/metadata/queue_rules.h"
 #include "node/fsm/partition/retention.h"
+#include "node/fsm/queue/queue.h"
+#include "node/node.h"
 #include "tests/sim/oracle/oracle_history.h"
 
 struct batch {
@@ -141,18 +146,89 @@ static bool begins_with_open_transaction(const struct kept *k)
     return k->n_open > 0 && k->open[0].position <= k->begin;
 }
 
-static void check_size(struct oracle *o, const struct seen_group *g, const struct kept *k,
-                       const struct metadata_topic_rules *rules)
+/* The nodes at the end of a run. NULL: one that is gone for good. */
+struct survivors {
+    struct node *const *nodes;
+    unsigned n;
+};
+
+/* The state of some replica of @group; they have all converged. NULL: none is left. */
+static const void *state_of(struct survivors all, uint64_t group)
 {
+    for (unsigned i = 0; i < all.n; i++) {
+        struct cluster *c = all.nodes[i] != NULL ? node_cluster(all.nodes[i]) : NULL;
+        struct oracle_state state;
+        if (c != NULL && oracle_state(c, shards_of_group(cluster_shards(c), group), group, &state)) {
+            return state.fsm;
+        }
+    }
+    return NULL;
+}
+
+/* INT64_MAX: it has committed nothing in @p. */
+static int64_t committed_by(struct survivors all, const struct metadata_fsm *m, const char *group,
+                            const struct metadata_partition *p)
+{
+    const struct metadata_topic *coordinators = metadata_fsm_coordinators(m);
+
+    for (uint32_t i = 0; coordinators != NULL && i < coordinators->n_partitions; i++) {
+        const struct consumer_groups *groups = state_of(all, coordinators->partitions[i].group);
+        const struct saved_group *g = groups != NULL ? consumer_groups_find(groups, group) : NULL;
+        const struct consumer_offset *offset =
+            g != NULL ? consumer_groups_offset(g, &p->topic->id, (int32_t)p->partition) : NULL;
+        if (offset != NULL) {
+            return offset->offset;
+        }
+    }
+    return INT64_MAX;
+}
+
+/* The offset of the first open dead letter or unread retry, from which on @p may exceed its limits (I19). */
+static int64_t first_unfinished(struct survivors all, const struct metadata_fsm *m, const struct metadata_partition *p)
+{
+    enum unfinished_hold hold = queue_unfinished_hold(p->topic);
+    const struct partition_fsm *fsm = state_of(all, p->group);
+    int64_t first = INT64_MAX;
+    char group[QUEUE_NAME_SIZE];
+
+    if (hold == UNFINISHED_EXPIRE || fsm == NULL) {
+        return INT64_MAX;
+    }
+    const struct queues *queues = partition_fsm_queues((struct partition_fsm *)(uintptr_t)fsm);
+    if (hold == UNFINISHED_RETRIES) {
+        (void)snprintf(group, sizeof group, "%.*s", (int)(strlen(p->topic->name) - strlen(QUEUE_RETRY_SUFFIX)),
+                       p->topic->name);
+        const struct queue *shared = queues_find(queues, group, QUEUE_SHARE);
+        const struct queue *retired = queues_find(queues, group, QUEUE_RETIRED);
+        first = MIN(committed_by(all, m, group, p), shared != NULL ? queue_start(shared) : INT64_MAX);
+        if (first == INT64_MAX) {
+            first = retired != NULL ? retired->next : 0;
+        }
+    }
+    queues_for_each (q, queues) {
+        if (q->kind == QUEUE_DEAD || q->kind == QUEUE_FAILED) {
+            first = MIN(first, queue_start(q));
+        }
+    }
+    return first;
+}
+
+static void check_size(struct oracle *o, const struct seen_group *g, const struct kept *k,
+                       const struct metadata_topic_rules *rules, int64_t unfinished)
+{
+    int64_t finished_bytes = 0;
     int64_t batch_max = 0;
     int64_t bytes = 0;
 
     for (size_t i = 0; i < k->n; i++) {
         batch_max = MAX(batch_max, k->batches[i].entry->length);
         bytes += i < k->begin ? 0 : rest_of(&k->batches[i], &k->at).bytes_at_least;
+        if (record_batch_offset_next(&k->batches[i].header) <= unfinished) {
+            finished_bytes = bytes;
+        }
     }
     int64_t slack = (rules->retention_bytes / 50) + (2 * batch_max) + rules->tier.segment_bytes; /* whole segments go */
-    if (bytes > rules->retention_bytes + slack && !begins_with_open_transaction(k)) {
+    if (bytes > rules->retention_bytes + slack && finished_bytes > slack && !begins_with_open_transaction(k)) {
         oracle_violation(o, "retention: group %" PRIu64 " keeps %" PRId64 " bytes, allowed are %" PRId64, g->id, bytes,
                          rules->retention_bytes);
     }
@@ -185,7 +261,7 @@ static void add_batch(struct kept *k, const struct seen_entry *e)
     }
 }
 
-static void check_group(struct oracle *o, const struct seen_group *g, const struct metadata_fsm *m)
+static void check_group(struct oracle *o, const struct seen_group *g, const struct metadata_fsm *m, struct survivors all)
 {
     const struct metadata_partition *p = metadata_fsm_partition_of_group(m, g->id);
     struct kept k = {.history = oracle_history(o, g->id),
@@ -209,9 +285,8 @@ static void check_group(struct oracle *o, const struct seen_group *g, const stru
     }
     if (p != NULL) {
         struct metadata_topic_rules rules = metadata_fsm_rules(m, p->topic); /* those of the cluster's version */
-        /* Unread retries and open dead letters stay beyond the limit (I19). sim_absence checks that the others go. */
-        if (rules.retention_bytes >= 0 && queue_unfinished_hold(p->topic) == UNFINISHED_EXPIRE) {
-            check_size(o, g, &k, &rules);
+        if (rules.retention_bytes >= 0) {
+            check_size(o, g, &k, &rules, first_unfinished(all, m, p));
         }
     }
     free(k.open);
@@ -237,11 +312,11 @@ void oracle_note_topics(struct oracle *o, const struct metadata_fsm *m)
     }
 }
 
-void oracle_final_retention(struct oracle *o, const struct metadata_fsm *m)
+void oracle_final_retention(struct oracle *o, const struct metadata_fsm *m, struct node *const *nodes, unsigned n)
 {
     for (const struct seen_group *g = o->groups; g != NULL; g = g->hh.next) {
         if (g->id != METADATA_GROUP && !metadata_is_coordinator(g->id)) {
-            check_group(o, g, m);
+            check_group(o, g, m, (struct survivors){nodes, n});
         }
     }
 }

@@ -345,7 +345,9 @@ static void groups_are_seen_and_set(void **state)
     run(&r, &s, CAIRN_CLI " group reset-offsets billing --topic " WORLD_TOPIC ":1 --shift-by -3 --execute");
     expect(&r, 0, "Offsets of group billing are set");
     assert_int_equal(world_group_served_offset(&group, &s, "billing", 1), 1);
-    run(&r, &s, CAIRN_CLI " group reset-offsets billing --all-topics --to-offset 1000 --execute --json");
+    run(&r, &s, CAIRN_CLI " group reset-offsets billing --all-topics --to-offset 1000 --execute");
+    expect(&r, 1, "ends at offset 4");
+    run(&r, &s, CAIRN_CLI " group reset-offsets billing --all-topics --shift-by 1000 --execute --json");
     expect(&r, 0, "\"new\": 4");
     assert_int_equal(world_group_served_offset(&group, &s, "billing", 1), 4); /* the end */
     run(&r, &s, CAIRN_CLI " group reset-offsets billing --all-topics");

@@ -117,20 +117,36 @@ static void age_counts_from_the_later_of_timestamp_and_arrival(void **state)
     assert_int_equal(start_at(log, INT64_MAX, -1, TIME_0 + HOUR_MS), 0);
 }
 
-static void copies_keep_the_age_that_they_have_at_the_source(void **state)
+static void copy_two_records_and_promote(struct log *log)
 {
-    struct log *log = *state;
     apply(log, follow_entry(&(struct follow_command){.source_epoch = -1}));
-    append(log, TIME_0 - 4 * HOUR_MS);
-    append(log, TIME_0 - 9 * HOUR_MS); /* a backfill, if the source is a Cairn cluster */
+    append(log, TIME_0 - 4 * HOUR_MS); /* these may be a backfill that the source got just now */
+    append(log, TIME_0 - 2 * HOUR_MS);
     apply(log, follow_last_entry());
     apply(log, follow_open_entry(&(struct producer_id_ranges){}, true));
     append(log, TIME_0 - 4 * HOUR_MS);
-    log->rules.source = RETENTION_SOURCE_KAFKA;
-    assert_int_equal(start_at(log, 5 * HOUR_MS, -1, TIME_0 + HOUR_MS), 0);
-    assert_int_equal(start_at(log, 5 * HOUR_MS, -1, TIME_0 + HOUR_MS + 1), 2);
-    log->rules.source = RETENTION_SOURCE_CAIRN;
+}
+
+static void copies_from_cairn_age_from_their_arrival_here(void **state)
+{
+    struct log *log = *state;
+    copy_two_records_and_promote(log);
+    assert_int_equal(start_at(log, 5 * HOUR_MS, -1, TIME_0 + 5 * HOUR_MS), 0);
+    assert_int_equal(start_at(log, 5 * HOUR_MS, -1, TIME_0 + 5 * HOUR_MS + 1), 3);
+    log->rules.by_timestamp = true;
     assert_int_equal(start_at(log, 5 * HOUR_MS, -1, TIME_0 + HOUR_MS + 1), 1);
+}
+
+static void copies_from_kafka_stay_as_long_as_their_segment_might(void **state)
+{
+    struct log *log = *state;
+    copy_two_records_and_promote(log);
+    log->rules.kafka_segment_ms = HOUR_MS;
+    assert_int_equal(start_at(log, 5 * HOUR_MS, -1, TIME_0 + 2 * HOUR_MS), 0);
+    assert_int_equal(start_at(log, 5 * HOUR_MS, -1, TIME_0 + 2 * HOUR_MS + 1), 1);
+    assert_int_equal(start_at(log, 5 * HOUR_MS, -1, TIME_0 + 5 * HOUR_MS), 2);
+    log->rules.kafka_segment_ms = INT64_MAX;
+    assert_int_equal(start_at(log, 5 * HOUR_MS, -1, TIME_0 + 5 * HOUR_MS), 0);
     assert_int_equal(start_at(log, 5 * HOUR_MS, -1, TIME_0 + 5 * HOUR_MS + 1), 3);
 }
 
@@ -238,7 +254,8 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(records_go_when_they_are_older_than_the_limit, setup, teardown),
         cmocka_unit_test_setup_teardown(age_counts_from_the_later_of_timestamp_and_arrival, setup, teardown),
-        cmocka_unit_test_setup_teardown(copies_keep_the_age_that_they_have_at_the_source, setup, teardown),
+        cmocka_unit_test_setup_teardown(copies_from_cairn_age_from_their_arrival_here, setup, teardown),
+        cmocka_unit_test_setup_teardown(copies_from_kafka_stay_as_long_as_their_segment_might, setup, teardown),
         cmocka_unit_test_setup_teardown(the_first_record_that_stays_keeps_all_behind_it, setup, teardown),
         cmocka_unit_test_setup_teardown(records_that_are_old_when_they_are_appended_can_be_read_first, setup, teardown),
         cmocka_unit_test_setup_teardown(a_timestamp_that_is_missing_or_in_the_future_counts_as_the_time_of_the_append,

@@ -105,6 +105,7 @@ static void open_world(void)
     admin = door_connect_admin(&d, 1);
     door_run(&d, 2000);
     set_config("group.g.share.auto.offset.reset", "earliest");
+    set_config("group.share.delivery.count.limit", "5"); /* so that failed jobs are dropped */
     set_config("group.g.share.order", "key");
     memset(&ledger, 0, sizeof ledger);
     ledger.world = d.world;

@@ -46,8 +46,49 @@ static uint32_t count_delivered(const char *group, uint32_t partition)
     return total;
 }
 
+static void a_group_without_configs_gets_the_waiting_records(void **state)
+{
+    write_records(&topic, 0, 10);
+    assert_int_equal(count_delivered("g", 0), 10);
+}
+
+/* How many of @times members get a record, if each crashes with it. */
+static uint32_t count_crashes(const char *group, int times)
+{
+    uint32_t total = 0;
+    struct member m;
+
+    for (int i = 0; i < times; i++) {
+        member_open(&m, group, 0);
+        if (member_poll(&m) > 0 || member_poll(&m) > 0) {
+            total++;
+        }
+        member_close(&m);
+        door_run(&d, 500);
+    }
+    return total;
+}
+
+static void only_a_limit_that_somebody_has_set_drops_a_record(void **state)
+{
+    set_config("group.g.retry.backoff.max.ms", "30000");
+    set_config("group.limited.retry.backoff.max.ms", "30000");
+    set_config("group.limited.share.delivery.count.limit", "5");
+    write_records(&topic, 0, 1);
+    assert_int_equal(count_crashes("limited", 7), 5);
+    assert_int_equal(count_crashes("g", 7), 5);
+    for (int i = 0; i < 2; i++) {
+        door_run(&d, 30000);
+        assert_int_equal(count_crashes("limited", 1), 0);
+        assert_int_equal(count_crashes("g", 2), 1);
+    }
+}
+
 static void an_added_partition_is_read_from_its_beginning(void **state)
 {
+    set_config("group.g.share.auto.offset.reset", "latest");
+    set_config("group.late.share.auto.offset.reset", "latest");
+    set_config("group.later.share.auto.offset.reset", "latest");
     set_config("group.recent.share.auto.offset.reset", "by_duration:PT1S");
     assert_int_equal(count_delivered("g", 0), 0);
     assert_int_equal(count_delivered("recent", 0), 0);
@@ -66,6 +107,7 @@ static void an_added_partition_is_read_after_a_reset_and_a_restart(void **state)
 {
     Cairn__Native__QueueAsk reset = CAIRN__NATIVE__QUEUE_ASK__INIT;
 
+    set_config("group.g.share.auto.offset.reset", "latest");
     assert_int_equal(count_delivered("g", 0), 0);
     add_partitions(2);
     write_records(&topic, 1, 10);
@@ -567,6 +609,8 @@ static void an_idle_replica_writes_its_once_files_after_the_pause_that_follows_a
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        TEST(a_group_without_configs_gets_the_waiting_records),
+        TEST(only_a_limit_that_somebody_has_set_drops_a_record),
         TEST(an_added_partition_is_read_from_its_beginning),
         TEST(an_added_partition_is_read_after_a_reset_and_a_restart),
         TEST(an_ordinary_group_reads_all_of_its_retry_topic),
