@@ -114,7 +114,7 @@ def add_partitions(admin: Admin) -> None:
     def added(_error: str) -> bool:
         return len(admin.query("topic", "describe", topic.name)["partitions"]) == topic.partitions
 
-    admin.run("topic", "alter", topic.name, "--partitions", topic.partitions, done=added)
+    admin.run("topic", "alter", topic.name, "--partitions", topic.partitions, "--give-up-order", done=added)
     admin.record("partition", topic.partitions - 1, name=topic.name)
 
 

@@ -10,7 +10,7 @@ from .service import GROUP, TOPIC, Service
 PARTITIONS_MAX = 32
 PAUSE_S = 10  # between a hold and the next one
 BACKLOG_S = 4  # each customer then has several payments waiting in an old partition
-PRODUCER_WAIT_S = 30  # as the manual advises for these producers
+PRODUCER_WAIT_S = 30  # a producer that a fault has killed never asks for the new count
 LEADERS_S = 12  # after this further time, the hold waits only for the workers
 
 

@@ -75,7 +75,7 @@ static void count_newcomer(struct conn *conn)
 
 void conn_gate_init(struct conn *conn, unsigned port)
 {
-    conn->entry = (struct service_client){.port = port, .ctx = conn->ctx, .who = conn->who, .must_stay = conn_must_stay};
+    conn->entry = (struct service_client){.port = port, .ctx = conn->ctx, .who = conn->who, .reaction = conn_reaction};
     list_init(&conn->entry.link);
     if (port != SERVICE_PORT_ADMIN && must_authenticate(conn)) {
         count_newcomer(conn);

@@ -266,7 +266,7 @@ void conn_expel(struct timer *timer);
 /* conn_reconnect.c */
 void conn_reconnect_sweep(struct conns *c);
 void conn_reconnect_tick(struct timer *timer);
-bool conn_must_stay(const struct service_client *entry); /* of struct service_client */
+enum client_reaction conn_reaction(const struct service_client *entry); /* of struct service_client */
 
 /* conn_share.c */
 void conn_share_sweep(struct conns *c);

@@ -100,6 +100,9 @@ void conn_leave(struct conn *conn)
     list_remove(&conn->dirty);
     list_remove(&conn->paused);
     conn_serve_never(conn);
+    if (!list_empty(&conn->entry.link)) {
+        service_client_leave(c->service, &conn->entry);
+    }
     conn_gate_leave(conn);
     conn_place_leave(conn);
     conn_count_frame(conn);

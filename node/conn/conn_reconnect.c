@@ -1,5 +1,5 @@
 /* Makes clients reconnect, so that they ask for metadata: librdkafka after another node's outage, to find the new
- * leaders, and the producers of a topic that has got held partitions, to learn their number
+ * leaders, and the clients of a topic that has got held partitions, to learn their number
  * (node/service/hold/README.md).
  *
  * A request that has taken effect must get its response, or a producer without idempotence would write its records
@@ -16,17 +16,22 @@
 #define LINGER_MS 200  /* after the last response was written, so that it can arrive */
 
 /* A member of a share group would lose its locks, and its records would be processed twice at the same time. */
-static bool must_stay(const struct conn *conn)
+static enum client_reaction reaction_of(const struct conn *conn)
 {
     if (conn->door == &conn_kafka_door) {
-        return kafka_producer_must_stay(&conn->u.kafka.session);
+        return kafka_session_reaction(&conn->u.kafka.session);
     }
-    return conn->u.native.session.shares.n_sessions > 0;
+    return conn->u.native.session.shares.n_sessions > 0 ? CLIENT_MUST_STAY : CLIENT_REFRESHES;
 }
 
-bool conn_must_stay(const struct service_client *entry)
+enum client_reaction conn_reaction(const struct service_client *entry)
 {
-    return must_stay(container_of((uintptr_t)entry, struct conn, entry));
+    return reaction_of(container_of((uintptr_t)entry, struct conn, entry));
+}
+
+static bool must_stay(const struct conn *conn)
+{
+    return reaction_of(conn) != CLIENT_REFRESHES;
 }
 
 static bool is_due(const struct conn *conn)
@@ -49,7 +54,9 @@ static void close_when_answered(struct conn *conn, uint64_t now_ms)
     if (!has_answered_all(conn)) {
         conn->close_at_ms = now_ms + TICK_MS + LINGER_MS;
     } else if (now_ms >= conn->close_at_ms) {
-        if (!conn->ctx->producer->must_reconnect) {
+        if (conn->ctx->producer->must_reconnect) {
+            conn->ctx->producer->was_disconnected = true;
+        } else {
             conn->conns->counts.failover_closed++;
         }
         conn_close(conn, NULL);
@@ -68,7 +75,8 @@ void conn_reconnect_tick(struct timer *timer)
         if (conn->delegate != NULL) {
             continue;
         }
-        if (c->on_thread && must_stay(conn) && atomic_exchange(&conn->ctx->producer->must_reconnect, false)) {
+        if (c->on_thread && conn->ctx->producer->must_reconnect && must_stay(conn)) {
+            conn->ctx->producer->must_reconnect = false;
             conn->moving = true; /* the hub waits for its end, and learns only on its return that it must stay */
             conn_wake(conn);
         }

@@ -10,6 +10,7 @@
 #include "node/service/admin/service_topic.h"
 #include "node/service/service_answer.h"
 #include "node/service/service_bulk.h"
+#include "node/service/service_client.h"
 #include "node/service/access/service_login.h"
 #include "node/service/consumer/share_members.h"
 #include "node/service/queue/service_share_client.h"
@@ -120,8 +121,8 @@ void kafka_session_hand_over(struct kafka_session *from, struct kafka_session *t
 void kafka_session_arrive(struct kafka_session *session);
 /* Whether closing the connection helps its client to find new leaders: WORKAROUND_RECONNECT_AFTER_OUTAGE. */
 bool kafka_session_needs_reconnect(const struct kafka_session *session);
-/* Whether closing it after its topic has got more partitions could lose records. */
-bool kafka_producer_must_stay(const struct kafka_session *session);
+/* What closing it does after its topic has got held partitions: WORKAROUND_RECONNECT_FOR_PARTITIONS. */
+enum client_reaction kafka_session_reaction(const struct kafka_session *session);
 /* Answer the fetches that wait for records now, because a later request waits for them. */
 void kafka_session_end_waits(struct kafka_session *session);
 /* Begin the request that waits, if it may begin. Errors: ERR_NOT_FOUND no request waits, or it must wait longer;

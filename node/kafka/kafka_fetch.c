@@ -6,6 +6,7 @@
 #include "node/kafka/kafka_parts.h"
 #include "node/kafka/kafka_workarounds.h"
 #include "node/service/fetch/fetch_session.h"
+#include "node/service/service_producer.h"
 #include "node/service/service_read_replica.h"
 #include "proto/base/mutant.h"
 #include "proto/kafka/messages/fetch.h"
@@ -219,6 +220,9 @@ static bool fill_part(struct kafka_request *r, struct kafka_fetch_response *resp
         fetch_cursor_release(c);
         out->preferred_read_replica = way_back(r, f, c);
         return fill_failure(r, response, &c->where, out);
+    }
+    if (r->ctx.producer != NULL) {
+        topic_filter_add(&r->ctx.producer->fetched, &part->topic_id);
     }
     out->high_watermark = c->where.high_watermark;
     out->last_stable_offset = c->where.last_stable;

@@ -11,7 +11,9 @@
 #include "node/kafka/kafka_workarounds.h"
 #include "node/service/consumer/service_group.h"
 #include "node/service/health/listener_usage.h"
+#include "node/service/hold/held_partitions.h"
 #include "node/service/hold/stale_counts.h"
+#include "node/service/service_producer.h"
 #include "proto/kafka/messages/metadata.h"
 
 /* longest wait for current metadata: a topic may have been created a moment ago on another node */
@@ -265,6 +267,9 @@ static bool fill_asked_topics(struct state *s, struct kafka_metadata_response *r
         } else if (t != NULL && !fill_topic(s, t, out)) {
             return false;
         }
+        if (t != NULL && s->r->ctx.producer != NULL) {
+            topic_filter_add(&s->r->ctx.producer->asked, &t->id);
+        }
         if (t != NULL) {
             service_identity_note_use(&s->r->session->who, SERVICE_USE_TOPICS);
         } else {
@@ -325,6 +330,7 @@ static void answer(struct state *s)
     if (s->m.include_cluster_authorized_operations) {
         response.cluster_authorized_operations = kafka_cluster_operations(r);
     }
+    service_note_refresh(r->service, &r->ctx, NULL); /* a client asks for all of its topics at once */
     kafka_send_away_if_outdated(r, lacks_leader(&response));
     kafka_answer(r, &response);
 }

@@ -11,7 +11,9 @@ enum software {
     NAMED_LIBRDKAFKA = 1 << 2, /* by its software name only; for workarounds that would break another client */
     RSKAFKA = 1 << 3,          /* like LIBRDKAFKA */
     MIRROR = 1 << 4,           /* another Cairn cluster, by its client id, which cannot be configured */
-    UNKNOWN = 1 << 5,          /* UNNAMED, and its client id is not the default of a library that is known here */
+    JAVA = 1 << 5,             /* these two: by their software names */
+    FRANZ_GO = 1 << 6,
+    RECONNECTING = JAVA | FRANZ_GO | NAMED_LIBRDKAFKA,
 };
 
 static const struct {
@@ -46,13 +48,13 @@ static unsigned recognize(const struct kafka_session *session)
     if (begins_with(session->client, "rskafka")) {
         return RSKAFKA | (session->names_software ? NONE : UNNAMED);
     }
-    if (session->names_software) {
-        return NONE;
+    if (strcmp(session->who.software, "apache-kafka-java") == 0) {
+        return JAVA;
     }
-    if (begins_with(session->client, "kafka-python") || begins_with(session->client, "sarama")) {
-        return UNNAMED;
+    if (strcmp(session->who.software, "kgo") == 0) {
+        return FRANZ_GO;
     }
-    return UNNAMED | UNKNOWN;
+    return session->names_software ? NONE : UNNAMED;
 }
 
 bool kafka_needs(const struct kafka_request *r, enum kafka_workaround workaround)
@@ -74,7 +76,17 @@ bool kafka_session_needs_reconnect(const struct kafka_session *session)
            (recognize(session) & rows[WORKAROUND_RECONNECT_AFTER_OUTAGE].software) != 0;
 }
 
-bool kafka_producer_must_stay(const struct kafka_session *session)
+/* A consumer of librdkafka could report that all brokers are down, and only a rebalance shows it new partitions. */
+enum client_reaction kafka_session_reaction(const struct kafka_session *session)
 {
-    return session->must_stay || (recognize(session) & rows[WORKAROUND_KEEP_PRODUCER_CONNECTED].software) != 0;
+    unsigned software = recognize(session);
+
+    if ((software & rows[WORKAROUND_RECONNECT_FOR_PARTITIONS].software) == 0) {
+        return CLIENT_UNKNOWN;
+    }
+    if (session->must_stay ||
+        ((software & LIBRDKAFKA) != 0 && !topic_filter_is_empty(&session->ctx.producer->fetched))) {
+        return CLIENT_MUST_STAY;
+    }
+    return CLIENT_REFRESHES;
 }

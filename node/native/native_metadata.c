@@ -9,6 +9,8 @@
 #include "node/native/native_internal.h"
 #include "node/service/admin/service_topic.h"
 #include "node/service/health/listener_usage.h"
+#include "node/service/hold/held_partitions.h"
+#include "node/service/service_producer.h"
 #include "proto/native/merge.h"
 
 static void set_client(struct native_session *session, const Cairn__Native__HelloRequest *m)
@@ -257,9 +259,25 @@ static void note_lookup(struct metadata_request *r, const struct metadata_topic 
     struct native_session *session = r->request.session;
 
     service_identity_note_use(&session->who, SERVICE_USE_TOPICS);
+    service_note_refresh(session->service, &r->request.ctx, &t->id);
     for (uint32_t i = 0; i < t->n_partitions; i++) {
         service_note_referral(session->service, &r->request.ctx,
                               service_leader_of(session->service, t->partitions[i].group, NULL));
+    }
+}
+
+/* A producer that has been idle for long may have no other connection than this one. */
+static void note_written_topics(const struct metadata_request *r)
+{
+    struct service *s = r->request.session->service;
+    struct service_producer *producer = r->request.ctx.producer;
+
+    for (size_t i = 0; producer != NULL && i < r->message->n_written_topics; i++) {
+        const struct metadata_topic *t = metadata_fsm_topic_named(service_metadata(s), r->message->written_topics[i]);
+
+        if (t != NULL && service_may(s, &r->request.ctx, ACL_WRITE, ACL_TOPIC, t->name)) {
+            topic_filter_add(&producer->produced, &t->id);
+        }
     }
 }
 
@@ -287,6 +305,7 @@ static int collect_topics(struct metadata_request *r, Cairn__Native__MetadataRes
         }
         return 0;
     }
+    note_written_topics(r);
     for (size_t i = 0; i < r->message->n_topics && rv == 0; i++) {
         const struct metadata_topic *t = metadata_fsm_topic_named(m, r->message->topics[i]);
         int error = service_authorize(s, ctx, ACL_TOPIC, r->message->topics[i]);

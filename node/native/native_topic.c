@@ -161,9 +161,11 @@ int native_create_partitions(struct native_session *session, struct native_call 
     if (r == NULL) {
         return ERR_NOMEM;
     }
-    r->topic.validate_only = m->trial[0] != '\0';
-    r->topic.name = r->topic.validate_only ? m->trial : m->name;
+    r->topic.validate_only = m->validate_only || m->trial[0] != '\0';
+    r->topic.name = m->trial[0] != '\0' ? m->trial : m->name;
     r->topic.partitions = m->partitions;
+    r->topic.gives_up_order = m->give_up_order;
+    r->topic.refuses_keys = m->refuse_keys;
     native_limit(&r->request, m->timeout_ms);
     r->topic.done = partitions_created;
     service_create_partitions(session->service, &r->request.ctx, &r->topic);

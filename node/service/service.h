@@ -118,6 +118,7 @@ struct service_produce {
     /* The session's count of produce requests that wait for room in a partition. While it is above 0, the owner of the
      * client's connection must not read on. May be NULL. */
     uint32_t *held_back;
+    struct service_producer *producer; /* the context's, if a part is for a topic with held partitions */
     char *transaction; /* the transactional id; NULL: none. Freed with the request */
     const char *rack;  /* the client's, borrowed for service_produce(); NULL or "": it has stated none */
     bool adds;         /* the batches add their partitions to the transaction */

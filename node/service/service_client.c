@@ -61,6 +61,11 @@ bool service_client_enter(struct service *s, struct service_client *client, cons
     return true;
 }
 
+void service_client_leave(struct service *s, const struct service_client *client)
+{
+    s->hooks.client_left(s, client);
+}
+
 bool service_client_keeps_name(const struct service_client *client, const char *rules)
 {
     char principal[SERVICE_PRINCIPAL_SIZE];

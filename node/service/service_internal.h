@@ -28,6 +28,10 @@ struct produce_refusal {
     char text[ERRMSG_SIZE];
 };
 
+struct service_client;
+struct service_topic;
+typedef void service_growth_cb(struct service_topic *t, int error);
+
 /* Where a feature takes part in a request of the core. The feature's init sets them. */
 struct service_hooks {
     /* If the part's topic demands schemas, have the shard check them. Errors: ERR_NOMEM. */
@@ -41,6 +45,9 @@ struct service_hooks {
     void (*schedule_refused)(struct service *s, const struct produce_refusal *refusal); /* with any error; likewise */
     /* Append an event to the audit topic. @text is copied. NULL: there was no memory for it. */
     void (*audit_record)(struct service *s, bool change, const char *text);
+    void (*client_left)(struct service *s, const struct service_client *client);
+    /* Whether @t may get more partitions without a hold. Errors: ERR_REFUSED, with t->text. */
+    void (*check_growth)(struct service_topic *t, service_growth_cb *done);
 };
 
 struct service {

@@ -93,6 +93,9 @@ static void answer(struct service_produce *p)
         p->waiting = 0;
         (*p->held_back)--;
     }
+    if (p->producer != NULL) {
+        p->producer->under_way--;
+    }
     p->answered = true;
     list_remove(&p->link);
     list_push_back(&p->service->late, &p->link);
@@ -195,6 +198,9 @@ static void part_done(struct shard_op *op)
     if (part->validation != NULL && s->hooks.validation_doubts(s, part)) {
         return;
     }
+    if (part->request->producer != NULL && !part->request->answered) {
+        service_producer_note_keys(part->request->producer, &part->op.inspection, env_now_ms(s->env));
+    }
     if (part->op.error == ERR_READ_ONLY) {
         service_explain_read_only(s, &part->topic_id, part->op.text);
     }
@@ -233,6 +239,21 @@ static int apply_target(struct service *s, const struct service_context *ctx, co
     return 0;
 }
 
+static void note_producer(struct service_producer *producer, const struct metadata_topic *t,
+                          struct service_produce_part *part)
+{
+    topic_filter_add(&producer->produced, &t->id);
+    if (t->hold == NULL) {
+        return;
+    }
+    part->op.inspection.placement =
+        (struct key_placement){.partition = part->partition, .old_count = t->hold->first, .new_count = t->n_partitions};
+    if (part->request->producer == NULL) {
+        part->request->producer = producer;
+        producer->under_way++;
+    }
+}
+
 /* Find the partition's group, and what its topic requires of records. */
 static int find_partition(struct service *s, const struct service_context *ctx, struct service_produce_part *part)
 {
@@ -244,7 +265,7 @@ static int find_partition(struct service *s, const struct service_context *ctx, 
     }
     service_quota_use(s, ctx, QUOTA_PRODUCE, part->op.size);
     if (ctx->producer != NULL) {
-        service_producer_add(ctx->producer, &t->id);
+        note_producer(ctx->producer, t, part);
     }
     part->op.rules = metadata_fsm_rules(service_metadata(s), t);
     part->op.partition = part->partition;
@@ -286,6 +307,9 @@ void service_produce(struct service *s, const struct service_context *ctx, struc
     }
     if (p->refusal == 0 && p->transaction != NULL) {
         p->refusal = service_authorize(s, ctx, ACL_TRANSACTIONAL_ID, p->transaction);
+    }
+    if (ctx->producer != NULL && ctx->producer->requests < PRODUCER_BACKLOG_REQUESTS) {
+        ctx->producer->requests++;
     }
     p->service = s;
     p->deadline_ms = service_deadline_of(s, ctx);

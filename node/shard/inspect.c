@@ -7,6 +7,7 @@
 #include <xxhash.h>
 
 #include "node/fsm/schedule/schedule_record.h"
+#include "proto/record/partitioner.h"
 
 void inspect_init(struct inspect *i, struct env *env, struct buf_pool *pool, uint32_t workers)
 {
@@ -135,6 +136,29 @@ static void keep_keys(struct inspection *inspection, const struct record_samples
     }
 }
 
+static void place_keys(struct key_placement *p, struct record_iter records)
+{
+    struct record record;
+
+    while (record_iter_next(&records, &record)) {
+        if (record.key_length <= 0) {
+            continue; /* librdkafka gives an empty key a random partition */
+        }
+        p->has_keys = true;
+        for (uint8_t i = 0; i < (uint8_t)ONCE_PARTITIONERS; i++) {
+            uint32_t hash = once_partitioner_hash(i, record.key, (size_t)record.key_length);
+
+            if (hash % p->new_count == p->partition) {
+                continue;
+            }
+            p->unfit_hashes |= 1U << i;
+            if (hash % p->old_count != p->partition) {
+                p->foreign_hashes |= 1U << i;
+            }
+        }
+    }
+}
+
 static void look(struct inspection *inspection, struct codec_scratch *scratch)
 {
     struct record_samples samples;
@@ -155,6 +179,9 @@ static void look(struct inspection *inspection, struct codec_scratch *scratch)
                                    .left = inspection->batch.count,
                                    .delta_last = -1};
     records.batch.base_offset = 0; /* what the producer wrote there does not count */
+    if (inspection->placement.new_count != 0) {
+        place_keys(&inspection->placement, records);
+    }
     if (may_break_rules(&inspection->rules, &inspection->facts)) {
         inspection->error = check_rules(inspection, records);
     }

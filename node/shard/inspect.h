@@ -65,6 +65,17 @@ struct heavy_key {
     float share; /* of the bytes that its partition gets */
 };
 
+/* How the keys of a batch fit its partition while the topic has held partitions. */
+struct key_placement {
+    uint32_t partition;
+    uint32_t old_count;
+    uint32_t new_count; /* 0: the keys are not examined */
+    /* results; the hashes are bits 1 << enum once_partitioner */
+    bool has_keys;
+    uint8_t foreign_hashes; /* they put a key elsewhere with either count */
+    uint8_t unfit_hashes;   /* they put a key elsewhere with the new count */
+};
+
 /* The caller embeds it, sets @bytes, @batch, @text and @done, and keeps them until @done has run. */
 struct inspection {
     const uint8_t *bytes;
@@ -75,6 +86,7 @@ struct inspection {
     int8_t codec; /* the records are to be compressed with it; -1: they stay as they are */
     int32_t codec_level;
     struct record_rules rules;
+    struct key_placement placement;
     struct record_check *check;  /* NULL: none */
     struct record_faults faults; /* the caller sets faults.max; the rules and the checks add to it */
     /* Not NULL: a worker runs this in place of all checks, to read stored batches. It sets @error and facts.size. */

@@ -120,8 +120,8 @@ def json_warnings(u):
     for line, text in {
         "topic create grown -p 1 -c min.insync.replicas=2": "has no effect",
         "schedule create later --target grown --config flush.ms=1": "has no effect",
-        "topic alter grown --partitions 2 -c cleanup.policy=delete": "moves keys",
-        "topic alter other --partitions 2 --dry-run": '"retrying" still has a lag of 1 record',
+        "topic alter grown --partitions 2 --give-up-order -c cleanup.policy=delete": "moves keys",
+        "topic alter other --partitions 2 --give-up-order --dry-run": "moves keys",
         "config alter min.insync.replicas=1": "has no effect",
         "group reset-offsets retrying --all-topics --to-offset 0": "leaves out retrying.retry",
         "rebalance plan --exclude-topic misspelled": "no topic matches",
@@ -131,9 +131,9 @@ def json_warnings(u):
         shown = on_terminal(u, line + " --json", 80)
         check(shown.startswith("{") and shown.endswith("}\n"), f"{line} prints more than JSON:\n{shown}")
         check(sum(text in warning for warning in json.loads(shown)["warnings"]) == 1, f"{line}: {shown}")
-    piped = u.spawn(shlex.split("cairn topic alter grown --partitions 3 --json"), capture_output=True)
+    piped = u.spawn(shlex.split("cairn topic alter grown --partitions 3 --give-up-order --json"), capture_output=True)
     check(piped.stderr == "" and json.loads(piped.stdout)["warnings"], str(piped))
-    u.run("topic alter grown --partitions 4 --replicas 3 --json", "warning: adding partitions", 1)
+    u.run("topic alter grown --partitions 4 --give-up-order --replicas 3 --json", "warning: adding partitions", 1)
 
 
 def findings(u):
@@ -177,7 +177,9 @@ def groups(u):
 
 def configs(u):
     u.run("topic alter hostile --replication 1 --dry-run", "could be altered")
-    u.run("topic alter hostile --replicas 1 --partitions 2 --wait -o json --dry-run", '"altered": false')
+    u.run(
+        "topic alter hostile --replicas 1 --partitions 2 --give-up-order --wait -o json --dry-run", '"altered": false'
+    )
     u.run("topic alter hostile --once-by key --window 1h --refuse -c retention.ms=30d")
     for setting in "once.by=key", "once.window.ms=3600000", "once.repeat=refuse", "retention.ms=2592000000":
         u.run("topic describe hostile", setting)

@@ -191,7 +191,7 @@ def delegated_requests(env, shards):
             "topic alter events --config schema.validation.value=full",
             "topic create orders --partitions 1",
             "acl deny ANONYMOUS --write topic:other",
-            "topic alter events --partitions 4",
+            "topic alter events --partitions 4 --give-up-order",
             "quota alter --user ANONYMOUS --produce 20M",
         ):
             threads_serve()

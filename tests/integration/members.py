@@ -110,9 +110,9 @@ def grow_and_shrink(env):
         o.run("topic alter t --partitions 2", 1, "has 6 partitions")
         o.run("topic alter t --partitions 2 --dry-run", 1, "has 6 partitions")
         o.run("topic alter t --config retention.ms=soon --dry-run", 1, "retention.ms")
-        o.run("topic alter t --partitions 8 --replicas 1 --config retention.ms=123456 --dry-run", 0, "could be altered")
+        o.run("topic alter t --partitions 8 --give-up-order --replicas 1 --config retention.ms=123456 --dry-run", 0, "could be altered")
         check("123456" not in o.run("topic describe t"), "a dry run has changed a config")
-        o.run("topic alter t --partitions 8")
+        o.run("topic alter t --partitions 8 --give-up-order")
         check(len(o.partitions()) == 8, "the topic has more partitions")
 
 

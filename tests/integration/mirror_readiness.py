@@ -61,7 +61,7 @@ def pinned_offset(source, target):
     target.run(REVOKE + " --yes")
     target.until("mirror promote east", "Producers can write now.")
     same("what the group repeats", target.run("consume --topic pay --group billing --move-offsets"), "")
-    target.run("topic alter pay --partitions 2 --config retention.ms=-1")
+    target.run("topic alter pay --partitions 2 --give-up-order --config retention.ms=-1")
 
 
 def mirror_readiness(env):

@@ -445,7 +445,7 @@ def letters_in_two_partitions(s):
     for n in 1, 2:
         s.write("k", "@.failed", failed_at=s.name + "/1/0", failure_final="1", attempts=str(n))
         s.await_count("dead", n)
-        s.cairn(f"topic alter dlq.@ --partitions {n + 1}")
+        s.cairn(f"topic alter dlq.@ --partitions {n + 1} --give-up-order")
         s.cairn(f"dead list @ --letter {n - 1}/0", says="1 dead letter open")  # this also updates the shards' rules
     redrives(s, ["0/0"], 1)
     s.read("@.retry", 1)
@@ -656,14 +656,14 @@ def guarantees_stay(s):
 
     s.write("a")
     Member(s).gets({0: 1})
-    s.cairn("topic alter @ --partitions 2 --dry-run", says='warning: share group "guarantees_stay" reads this topic in order')
-    equal(s.ask("create_partitions", name=s.name, count=2, assignments=None, timeout_ms=60000).errors(), [])
+    s.cairn("topic alter @ --partitions 2 --dry-run", 1, 'group "guarantees_stay" reads the topic in order')
+    policy_violation = 44
+    equal(s.ask("create_partitions", name=s.name, count=2, assignments=None, timeout_ms=60000).errors(), [policy_violation])
+    s.cairn("topic alter @ --partitions 3 --give-up-order", says="new records can overtake")
     wait_until("the node logs a warning", lambda: "key_order_at_risk" in s.node.log(), LIMIT_S)
-    s.cairn("topic alter @ --partitions 3", says="new records can overtake")
     s.cairn("consume @ --group behind --from earliest")
     s.write("b")
-    s.cairn("topic alter @ --partitions 4 --dry-run", says='group "behind" still has a lag of 1 record ')
-    s.cairn("topic alter @ --partitions 4 --config cleanup.policy=compact --yes", says="since the topic is compacted")
+    s.cairn("topic alter @ --partitions 6 --keep-order --group behind --dry-run", says="kept: the hold waits for it")
 
 
 def harmful_configs(s):

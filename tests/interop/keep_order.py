@@ -3,7 +3,7 @@
 
 Two producers of a library share 100 keys while their topic doubles twice, and a node is killed during the second hold.
 A classic group that lags, a fast group (KIP-848) and a worker must each get every producer's records of a key in order.
-Without the flag, the same steps must reorder keys."""
+With --give-up-order, the same steps must reorder keys."""
 
 import contextlib
 import functools
@@ -30,7 +30,7 @@ KAFKA_GO = "github.com/segmentio/kafka-go@v0.4.51"
 KAFKA_PYTHON = "kafka-python==3.0.13"
 KEYS = 100
 RECORDS_PER_S = 50  # of each producer
-WAIT = "20s"
+GIVE_UP = "--give-up-order"
 SWITCH_LIMIT_S = 120  # less than the clients' own refresh, so it takes the disconnect
 
 
@@ -68,12 +68,13 @@ class Feeder(Background):
 
 
 class Group(Background):
-    """A consumer that leaves the partitions below `paused_below` unread."""
+    """A consumer that leaves the partitions below `paused_below` unread. Unless it `refreshes`, it must be woken."""
 
-    def __init__(self, cluster, name, protocol):
+    def __init__(self, cluster, name, protocol, refreshes):
         config = {"bootstrap.servers": cluster.kafka_bootstrap(), "group.id": name, "group.protocol": protocol}
         config |= {"auto.offset.reset": "earliest", "auto.commit.interval.ms": 200, "log_level": 0}
-        config |= {"topic.metadata.refresh.interval.ms": 1000}
+        if refreshes:
+            config["topic.metadata.refresh.interval.ms"] = 1000
         self.consumer = importlib.import_module("confluent_kafka").Consumer(config)
         self.consumer.subscribe(["orders"], on_assign=self.assign if protocol == "classic" else lambda *_: None)
         self.paused_below = self.applied = 0
@@ -111,7 +112,7 @@ def reordered_keys(lines):
 
 
 class Scene:
-    def __init__(self, cluster, stack, folder, command, environment):
+    def __init__(self, cluster, stack, folder, command, environment, *, holds=True):
         self.cluster = cluster
         self.cairn = Cairn(cluster, bootstrap=cluster.bootstrap())
         self.count = 2
@@ -123,8 +124,8 @@ class Scene:
         output = stack.enter_context(self.output.open("w"))
         self.start(stack, [worker], {"CAIRN_EXAMPLE_NODE": cluster.bootstrap()}, stdout=output)
         self.producers = [self.start(stack, command, environment, stdin=subprocess.PIPE) for _ in range(2)]
-        self.slow = stack.enter_context(Group(cluster, "slow", "classic"))
-        self.fast = stack.enter_context(Group(cluster, "fast", "consumer"))
+        self.slow = stack.enter_context(Group(cluster, "slow", "classic", not holds))
+        self.fast = stack.enter_context(Group(cluster, "fast", "consumer", not holds))
         self.feeder = stack.enter_context(Feeder(self.producers))
 
     @staticmethod
@@ -142,11 +143,17 @@ class Scene:
 
         wait_until(f"{names} have {count} records of each producer", have_arrived, LIMIT_S, 0.2)
 
+    def await_commits(self):
+        """The command refuses groups without them."""
+        self.cairn.until(f"topic alter orders --partitions {2 * self.count} --keep-order --dry-run", limit_s=LIMIT_S)
+
     def hold(self):
         return self.cairn.json("topic describe orders")["hold"]
 
     def double(self, flags, kills):
         self.await_records(["slow", "fast", "worker"], self.feeder.sent + 1)
+        if flags != GIVE_UP:
+            self.await_commits()
         self.slow.paused_below = self.count
         wait_until("the slow group pauses", lambda: self.slow.applied == self.count, LIMIT_S)
         self.await_records(["fast"], self.feeder.sent + KEYS)
@@ -155,7 +162,7 @@ class Scene:
         if kills:
             node = self.cluster.nodes[self.cairn.json("topic describe orders")["partitions"][0]["leader"]]
             node.kill()
-        if flags:
+        if flags != GIVE_UP:
             wait_until("the producers switch", lambda: self.hold()["held_records"] > 0, SWITCH_LIMIT_S, 0.5)
             self.cairn.until("topic describe orders", says='Waiting for group "slow" to finish', limit_s=LIMIT_S)
             check(max(self.fast.partitions) < self.count // 2, "a held partition has served records")
@@ -179,12 +186,12 @@ def run(prepare, flags, cluster, folder):
     clients.Confluent2().prepare()
     sys.path.append(clients.Confluent2.home)
     with contextlib.ExitStack() as stack:
-        scene = Scene(cluster, stack, folder, *prepare(cluster, folder))
+        scene = Scene(cluster, stack, folder, *prepare(cluster, folder), holds=flags != GIVE_UP)
         scene.double(flags, kills=False)
         scene.double(flags, kills=True)
         reordered = scene.finish()
     say(f"reordered keys: {reordered}")
-    check(any(reordered.values()) != bool(flags), "keys were reordered" if flags else "the test finds no reordering")
+    check(any(reordered.values()) == (flags == GIVE_UP), f"with {flags}, the reordered keys are {reordered}")
 
 
 def frozen_node(cluster, folder):
@@ -206,8 +213,18 @@ def frozen_node(cluster, folder):
     check(not any(reordered.values()), f"keys were reordered: {reordered}")
 
 
+def refuses_compacted_topic(cluster, cairn):
+    module = importlib.import_module("confluent_kafka.admin")
+    admin = module.AdminClient({"bootstrap.servers": cluster.kafka_bootstrap(), "log_level": 0})
+    cairn.run("topic create table --partitions 1 --config cleanup.policy=compact")
+    admin.create_partitions([module.NewPartitions("table", 2)])["table"].result(LIMIT_S)
+    cairn.run("produce table --fixed-key k", stdin="v\n")
+    error = admin.create_partitions([module.NewPartitions("table", 3)])["table"].exception(LIMIT_S).args[0]
+    check(error.name() == "POLICY_VIOLATION" and "--give-up-order" in error.str(), str(error))
+
+
 def commands(cluster, _folder):
-    """What the command refuses, previews and describes. The producer passes for Sarama by its client id."""
+    """What the command refuses, previews and describes. The producer passes for Sarama: it stays connected."""
     clients.Confluent2().prepare()
     sys.path.append(clients.Confluent2.home)
     cairn = Cairn(cluster, bootstrap=cluster.bootstrap())
@@ -216,16 +233,22 @@ def commands(cluster, _folder):
     cairn.run("topic alter orders --partitions 4 --group billing", 2, "need --keep-order")
     cairn.run("topic alter orders --partitions 4 --release", 2, "cannot be combined")
     cairn.run("topic alter orders --partitions 5 --keep-order", 1, "such as 4 or 6")
-    cairn.run("topic alter orders --partitions 4 --dry-run", says="--keep-order prevents that")
+    cairn.run("topic alter orders --partitions 4 --keep-order --give-up-order", 2, "the opposite")
+    cairn.run("produce orders", stdin="no key\n")
+    cairn.run("topic alter orders --partitions 4 --dry-run", says="could be altered")
+    cairn.run("produce orders --fixed-key k", stdin="a key\n")
+    cairn.run("topic alter orders --partitions 4 --config retention.ms=-1", 1, "--keep-order or --give-up-order")
+    check("retention.ms" not in cairn.json("topic describe orders")["configs"], "a refused command has set a config")
+    cairn.run("topic alter orders --partitions 4 --give-up-order --dry-run", says="--keep-order prevents that")
+    refuses_compacted_topic(cluster, cairn)
     add = "topic alter orders --partitions 4 --keep-order"
-    cairn.run(f"{add} --dry-run", says="late for EVERY reader: by 6 min")
-    cairn.run(f"{add} --dry-run", says="next metadata refresh")
+    cairn.run(f"{add} --dry-run", says="late for EVERY reader")
 
-    config = {"bootstrap.servers": cluster.kafka_bootstrap(), "client.id": "sarama", "log_level": 0}
+    config = {"bootstrap.servers": cluster.kafka_bootstrap(), "client.id": "sarama", "log_level": 0, "acks": 0}
     producer = importlib.import_module("confluent_kafka").Producer(config)
     producer.produce("orders", "old")
     check(producer.flush(LIMIT_S) == 0, "the record was not delivered")
-    cairn.run(f"{add} --dry-run --producer-wait 30s", says="use --producer-wait 11m")
+    cairn.until(f"{add} --dry-run", says="may wait up to 11 min")
     check(cairn.json(add)["producer_wait_ms"] == 11 * 60 * 1000, "the default wait is too short for Sarama")
 
     cairn.until("produce orders --partition 3", stdin="new\n")
@@ -292,7 +315,8 @@ LIBRARIES = {
     "java": in_java,
     **{name: functools.partial(in_go, name) for name in ("franz-go", "sarama", "kafka-go")},
 }
-VARIANTS = {"": f"--keep-order --producer-wait {WAIT}", "-without-flag": ""}
+# After the loss of a node, only the producer wait may be left.
+VARIANTS = {"": "--keep-order --producer-wait 20s", "-without-flag": GIVE_UP}
 
 if __name__ == "__main__":
     TESTS = {

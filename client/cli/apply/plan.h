@@ -66,7 +66,9 @@ struct plan {
     const struct declaration *declared;
     char *name;
     bool prune;
-    bool allows_loss;   /* --allow-data-loss: what the changes delete goes at once */
+    bool allows_loss; /* --allow-data-loss: what the changes delete goes at once */
+    bool keeps_order; /* partitions that are added are held */
+    bool gives_up_order;
     bool adopt;         /* what is declared gets @name as its owner */
     bool authoritative; /* declared users lose what the files do not give them */
     json_t *undeclared; /* what they keep otherwise */

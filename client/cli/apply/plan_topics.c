@@ -5,6 +5,7 @@
 #include "client/cli/apply/plan.h"
 #include "client/cli/output/ui.h"
 #include "client/cli/topics/topic_configs.h"
+#include "proto/native/partition_hold.h"
 
 #define PARTITIONER "once.partitioner"
 #define SCHEDULE_TARGET "schedule.target"
@@ -269,18 +270,39 @@ static void alter_configs(struct plan *p, const struct item *declared, const Top
     }
 }
 
+static struct plan_request held_partitions_request(const struct plan *p, const Topic *wanted, bool trial)
+{
+    Cairn__Native__AddHeldPartitionsRequest *m = apply_message(&cairn__native__add_held_partitions_request__descriptor);
+
+    m->name = wanted->name;
+    m->partitions = wanted->partitions;
+    m->producer_wait_ms = HOLD_DEFAULT_WAIT_MS;
+    m->is_default_wait = true;
+    m->validate_only = trial;
+    m->timeout_ms = p->live.cli->timeout_ms / 10 * 9;
+    return (struct plan_request){CALL_ADD_HELD_PARTITIONS, m};
+}
+
+static struct plan_request partitions_request(const struct plan *p, const Topic *wanted, bool trial)
+{
+    if (p->keeps_order) {
+        return held_partitions_request(p, wanted, trial);
+    }
+    Cairn__Native__CreatePartitionsRequest *m = apply_message(&cairn__native__create_partitions_request__descriptor);
+    *(trial ? &m->trial : &m->name) = wanted->name;
+    m->partitions = wanted->partitions;
+    m->give_up_order = p->gives_up_order || p->only_checks;
+    m->refuse_keys = true;
+    m->timeout_ms = p->live.cli->timeout_ms / 10 * 9;
+    return (struct plan_request){CALL_CREATE_PARTITIONS, m};
+}
+
 static void add_partitions(struct plan *p, const struct item *declared, const Topic *wanted)
 {
     struct step *step = topic_step(p, PHASE_PARTITIONS, declared);
 
-    for (int trial = 0; trial < 2; trial++) {
-        Cairn__Native__CreatePartitionsRequest *m =
-            apply_message(&cairn__native__create_partitions_request__descriptor);
-        *(trial ? &m->trial : &m->name) = wanted->name;
-        m->partitions = wanted->partitions;
-        m->timeout_ms = p->live.cli->timeout_ms / 10 * 9;
-        *(trial ? &step->trial : &step->real) = (struct plan_request){CALL_CREATE_PARTITIONS, m};
-    }
+    step->trial = partitions_request(p, wanted, true);
+    step->real = partitions_request(p, wanted, false);
 }
 
 static void set_replication(struct plan *p, const struct item *declared, const Topic *now, const Topic *wanted)
@@ -336,7 +358,9 @@ static void alter(struct plan *p, const struct item *declared, const Topic *now)
     plan_loss(p, change, loss != NULL ? loss->text : NULL);
     if (grows) {
         plan_field(change, "partitions", count_text(now->partitions), count_text(wanted->partitions));
-        plan_loss(p, change, "moves keys to other partitions");
+        if (!p->keeps_order && !p->gives_up_order) {
+            plan_loss(p, change, "moves keys to other partitions");
+        }
         add_partitions(p, declared, wanted);
     }
     loss_count(p, change, loss);

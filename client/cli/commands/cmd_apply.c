@@ -49,6 +49,8 @@ struct apply_args {
     bool adopt;
     bool authoritative;
     bool allow_data_loss;
+    bool keep_order;
+    bool give_up_order;
     bool dry_run;
     bool check;
 };
@@ -64,6 +66,10 @@ static const struct arg apply_table[] = {
      "remove the ACLs and quotas of declared users that the files do not list, as Strimzi does", ARG_DANGEROUS},
     {"allow-data-loss", 0, ARG_FLAG, offsetof(struct apply_args, allow_data_loss), NULL,
      "allow changes that delete records, discard deduplication ids or move keys to other partitions", ARG_DANGEROUS},
+    {"keep-order", 0, ARG_FLAG, offsetof(struct apply_args, keep_order), NULL,
+     "hold added partitions until the groups have finished the old ones, as cairn topic alter does"},
+    {"give-up-order", 0, ARG_FLAG, offsetof(struct apply_args, give_up_order), NULL,
+     "add partitions although the new records of a key can then overtake its older ones", ARG_DANGEROUS},
     {"dry-run", 0, ARG_FLAG, offsetof(struct apply_args, dry_run), NULL, "only validate, and print the plan"},
     {"check", 0, ARG_FLAG, offsetof(struct apply_args, check), NULL,
      "only validate and print the plan, and exit with 1 if it has changes"},
@@ -190,6 +196,8 @@ static int apply(struct cli *cli, const struct apply_args *a, const struct decla
                      .name = admin_borrow(a->name),
                      .prune = a->prune,
                      .allows_loss = a->allow_data_loss,
+                     .keeps_order = a->keep_order,
+                     .gives_up_order = a->give_up_order,
                      .adopt = a->adopt,
                      .authoritative = a->authoritative,
                      .only_checks = a->check};
@@ -236,6 +244,9 @@ static int run_apply(struct cli *cli, const struct command *command, int argc, c
     }
     if (a.name[0] == '\0' || strlen(a.name) > ACCESS_MANAGER_MAX || a.name[strspn(a.name, name_characters)] != '\0') {
         return cli_usage(command, "--name has 1 to %d letters, digits, '.', '_' or '-'", ACCESS_MANAGER_MAX);
+    }
+    if (a.keep_order && a.give_up_order) {
+        return cli_usage(command, "--give-up-order is the opposite of --keep-order");
     }
     struct declaration declared = {.is_complete = a.prune};
     declaration_read(&declared, argv + first, (size_t)(argc - first), a.check ? EXIT_USAGE : EXIT_FAILED);

@@ -8,7 +8,6 @@
 #include "client/cli/output/json.h"
 #include "client/cli/topics/keep_order.h"
 #include "client/cli/topics/once_options.h"
-#include "client/cli/topics/partitions_warning.h"
 #include "client/cli/topics/replication.h"
 #include "client/cli/topics/topic_configs.h"
 #include "client/src/admin/admin_config.h"
@@ -22,6 +21,7 @@ struct alter_args {
     struct once_args once;
     struct keep_order_args order;
     size_t n_settings; /* that @configs and @once stand for */
+    bool gives_up_order;
     bool all;
     bool force;
     bool wait;
@@ -31,13 +31,17 @@ struct alter_args {
 
 static const struct arg alter_table[] = {
     {"partitions", 'p', ARG_U32, offsetof(struct alter_args, partitions), "N",
-     "increase the partition count to N; this changes the partition of existing keys"},
+     "increase the partition count to N; a topic with keys needs one of the next two options"},
     {"keep-order", 0, ARG_FLAG, offsetof(struct alter_args, order.enabled), NULL,
      "with --partitions: hold the new partitions until the groups have finished the old ones"},
+    {"give-up-order", 0, ARG_FLAG, offsetof(struct alter_args, gives_up_order), NULL,
+     "with --partitions: let the new records of a key overtake its older ones", ARG_DANGEROUS},
     {"group", 'g', ARG_LIST, offsetof(struct alter_args, order.groups), "GROUP",
-     "with --keep-order: a group to wait for; can be repeated (all with members that read the topic)"},
+     "with --keep-order: a group to wait for; can be repeated (all that read the topic, also stopped ones)"},
+    {"exclude-group", 0, ARG_LIST, offsetof(struct alter_args, order.excluded_groups), "GROUP",
+     "with --keep-order: a group not to wait for; can be repeated"},
     {"producer-wait", 0, ARG_TEXT, offsetof(struct alter_args, order.producer_wait), "TIME",
-     "with --keep-order: how long producers may take to switch to the new count (6m; with Sarama 11m)"},
+     "with --keep-order: the longest wait for a producer to ask for the new count (6m; with Sarama 11m)"},
     {"release", 0, ARG_FLAG, offsetof(struct alter_args, order.release), NULL,
      "end the hold of --keep-order now; moved keys may then be read out of order"},
     {"replicas", 'r', ARG_U32, offsetof(struct alter_args, replicas), "N",
@@ -72,8 +76,9 @@ static int alter_replicas(struct cli *cli, const char *name, const struct alter_
     return a->replicas > 0 ? replication_alter(cli, name, &replication) : EXIT_OK;
 }
 
-/* With --dry-run, it only validates. Prints the cluster's warnings. */
-static int add_partitions(struct cli *cli, const char *name, const struct alter_args *a, struct cairn_error *error)
+/* A @trial only validates. Prints what giving up the order means. */
+static int add_partitions(struct cli *cli, const char *name, const struct alter_args *a, bool trial,
+                          struct cairn_error *error)
 {
     Cairn__Native__CreatePartitionsRequest m = CAIRN__NATIVE__CREATE_PARTITIONS_REQUEST__INIT;
     Cairn__Native__AlterTopicResponse *response = NULL;
@@ -81,13 +86,16 @@ static int add_partitions(struct cli *cli, const char *name, const struct alter_
     if (a->partitions == 0) {
         return 0;
     }
-    *(a->dry_run ? &m.trial : &m.name) = admin_borrow(name);
+    *(trial ? &m.trial : &m.name) = admin_borrow(name);
     m.partitions = a->partitions;
+    m.give_up_order = a->gives_up_order;
+    m.refuse_keys = true;
     m.timeout_ms = cli_left_ms(cli);
     int rv = admin_ask(cli->client, &m, m.timeout_ms, "create partitions", (void *)&response, error);
-    if (response != NULL) {
+    if (response != NULL && a->gives_up_order) {
         cli_warn_review(response->review, NULL, 0);
-        partitions_warn(cli, name);
+        cli_warn("adding partitions moves keys to other partitions, so a group with lag can read a key's records out "
+                 "of order; --keep-order prevents that");
     }
     message_free(response);
     return rv;
@@ -99,7 +107,7 @@ static int alter_dry_run(struct cli *cli, const char *name, const struct alter_a
     struct cairn_error error;
     int rv = cairn_admin_check_topic_change(cli->client, name, settings, a->n_settings, 0, cli_left_ms(cli), &error);
 
-    if (rv != 0 || add_partitions(cli, name, a, &error) != 0) {
+    if (rv != 0 || add_partitions(cli, name, a, true, &error) != 0) {
         return cli_fail(&error);
     }
     config_loss_warn(losses);
@@ -136,13 +144,16 @@ static int alter_one(struct cli *cli, const char *name, const struct alter_args 
                      const struct cairn_setting *settings, json_t *losses)
 {
     struct cairn_error error;
-    int rv = a->n_settings > 0 ? alter_configs(cli, name, a, settings, losses) : EXIT_OK;
 
+    if (a->n_settings > 0 && !a->gives_up_order && add_partitions(cli, name, a, true, &error) == CAIRN_ERR_REFUSED) {
+        return cli_fail(&error); /* before the configs change */
+    }
+    int rv = a->n_settings > 0 ? alter_configs(cli, name, a, settings, losses) : EXIT_OK;
     if (rv != EXIT_OK) {
         return rv;
     }
     config_loss_warn(losses);
-    if (add_partitions(cli, name, a, &error) != 0) {
+    if (add_partitions(cli, name, a, false, &error) != 0) {
         return cli_fail(&error);
     }
     rv = alter_replicas(cli, name, a);
@@ -156,9 +167,13 @@ static int alter_one(struct cli *cli, const char *name, const struct alter_args 
 static int check_order_args(const struct command *command, struct alter_args *a)
 {
     bool changes_more = a->n_settings > 0 || a->replicas > 0 || a->all;
+    bool names_groups = a->order.groups.count > 0 || a->order.excluded_groups.count > 0;
 
-    if (!a->order.enabled && (a->order.groups.count > 0 || a->order.producer_wait != NULL)) {
-        return cli_usage(command, "--group and --producer-wait need --keep-order");
+    if (!a->order.enabled && (names_groups || a->order.producer_wait != NULL)) {
+        return cli_usage(command, "--group, --exclude-group and --producer-wait need --keep-order");
+    }
+    if (a->gives_up_order && (a->order.enabled || a->partitions == 0)) {
+        return cli_usage(command, "--give-up-order needs --partitions, and is the opposite of --keep-order");
     }
     if (a->order.release && (changes_more || a->order.enabled || a->partitions > 0)) {
         return cli_usage(command, "--release cannot be combined with other changes");
@@ -231,7 +246,7 @@ const struct command command_topic_alter = {
     .operands = "NAME | --all",
     .examples = "  cairn topic alter orders --config retention.ms=3600000\n"
                 "  cairn topic alter orders --config retention.ms= --config retention.bytes=1GB\n"
-                "  cairn topic alter orders --partitions 12 --replicas 3\n"
+                "  cairn topic alter orders --partitions 12 --give-up-order --replicas 3\n"
                 "  cairn topic alter orders --partitions 12 --keep-order --dry-run\n"
                 "  cairn topic alter --all --replicas 3\n",
     .notes =

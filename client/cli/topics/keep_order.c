@@ -1,17 +1,13 @@
 #include "client/cli/topics/keep_order.h"
 
 #include <stdlib.h>
-#include <string.h>
 
 #include "client/cli/groups/group_print.h"
 #include "client/cli/output/json.h"
 #include "client/cli/parser/times.h"
 #include "client/src/admin_call.h"
 #include "proto/native/merge.h"
-
-#define CLIENT_REFRESH_MS 300000 /* most clients refresh their metadata this often, ... */
-#define SARAMA_REFRESH_MS 600000 /* ... and sarama this often */
-#define SWITCH_MARGIN_MS 60000   /* the default wait is this much longer */
+#include "proto/native/partition_hold.h"
 
 typedef Cairn__Native__AddHeldPartitionsResponse Preview;
 
@@ -35,12 +31,11 @@ static void print_groups(const struct cli *cli, const Preview *preview)
 
     for (size_t i = 0; i < preview->n_groups; i++) {
         const Cairn__Native__TopicReader *g = preview->groups[i];
-        const char *order = g->has_members ? "not kept" : "not kept: it has no members, so name it with --group";
         char lag[HUMAN_SIZE];
         char behind[HUMAN_SIZE];
 
         table_add(t, group_name(g->group), lag_text(g->lag, lag), lag_duration(g->lag_ms, behind),
-                  g->awaited ? "kept: the hold waits for it" : order);
+                  g->awaited ? "kept: the hold waits for it" : "not kept");
     }
     printf("\n");
     if (preview->n_groups > 0) {
@@ -51,14 +46,6 @@ static void print_groups(const struct cli *cli, const Preview *preview)
     table_free(t);
 }
 
-static const char *disconnects(const Cairn__Native__TopicProducer *p)
-{
-    if (p->stays_connected) {
-        return "no";
-    }
-    return strcmp(p->software, "kgo") == 0 ? "twice" : "once"; /* see node/service/hold/hold_node.c */
-}
-
 static void print_producers(const struct cli *cli, const Preview *preview)
 {
     static const char *const titles[] = {"PRODUCER", "SOFTWARE", "VERSION", "DISCONNECTED"};
@@ -67,7 +54,7 @@ static void print_producers(const struct cli *cli, const Preview *preview)
     for (size_t i = 0; i < preview->n_producers; i++) {
         const Cairn__Native__TopicProducer *p = preview->producers[i];
         table_add(t, p->client_id[0] != '\0' ? p->client_id : "-", p->software[0] != '\0' ? p->software : "unknown",
-                  p->software_version[0] != '\0' ? p->software_version : "-", disconnects(p));
+                  p->software_version[0] != '\0' ? p->software_version : "-", p->stays_connected ? "no" : "once");
     }
     printf("\n");
     if (preview->n_producers > 0) {
@@ -90,14 +77,11 @@ static void print_preview(struct cli *cli, const Cairn__Native__AddHeldPartition
     printf("Topic %s grows from %u to %u partitions. The new ones take records at once, but are held: no reader gets "
            "their records until the groups below have finished the old ones.\n",
            request->name, preview->first_partition, request->partitions);
-    printf("Keys that move (about %u %%) will be late for EVERY reader: by %s for the producers to switch, plus the "
-           "time that the slowest of these groups is behind.\n",
-           100 * (request->partitions - preview->first_partition) / request->partitions,
-           lag_duration(request->producer_wait_ms, text));
-    printf("Even after the hold has ended, a consumer reads the new partitions only after its next metadata refresh (5 "
-           "minutes by default).\n");
-    printf("Producers are disconnected once, so that they learn the new count. Those without retries can fail "
-           "records.\n");
+    printf("Keys that move (about %u %%) will be late for EVERY reader: by some seconds for the producers to switch, "
+           "plus the time that the slowest of these groups is behind.\n",
+           100 * (request->partitions - preview->first_partition) / request->partitions);
+    printf("Clients that are known to survive it are disconnected once, so that they learn the new count. Producers "
+           "without retries can fail records.\n");
     if (preview->retention_ms >= 0) {
         printf("Retention deletes held records after %s.\n", lag_duration(preview->retention_ms, text));
     }
@@ -110,43 +94,34 @@ static void print_preview(struct cli *cli, const Cairn__Native__AddHeldPartition
     (void)fflush(stdout);
 }
 
-static bool has_sarama(const Preview *preview)
-{
-    for (size_t i = 0; i < preview->n_producers; i++) {
-        const Cairn__Native__TopicProducer *p = preview->producers[i];
-        if (strcmp(p->software, "sarama") == 0 || strcmp(p->client_id, "sarama") == 0) {
-            return true;
-        }
-    }
-    return false;
-}
-
-static void warn_of_clients(const Preview *preview, uint32_t wait_ms)
+static void warn_of_clients(const Preview *preview)
 {
     bool any_awaited = false;
     bool any_stays = false;
+    char text[HUMAN_SIZE];
 
     for (size_t i = 0; i < preview->n_groups; i++) {
-        any_awaited |= preview->groups[i]->awaited;
+        const Cairn__Native__TopicReader *g = preview->groups[i];
+
+        any_awaited |= g->awaited;
+        if (g->awaited && g->lacks_commits) {
+            cli_warnf("group \"%s\" has not committed in all partitions, and the hold lasts until it has",
+                      group_name(g->group));
+        } else if (g->awaited && !g->has_members) {
+            cli_warnf("group \"%s\" has no members, and the hold lasts until it has finished the old partitions",
+                      group_name(g->group));
+        }
     }
     for (size_t i = 0; i < preview->n_producers; i++) {
         any_stays |= preview->producers[i]->stays_connected;
     }
-    if (!any_awaited) {
-        cli_warn("the hold waits for no group, so no group with lag keeps its order: name groups with --group");
+    if (!any_awaited && preview->n_groups > 0) {
+        cli_warn("the hold waits for no group, so no group with lag keeps its order");
     }
     if (any_stays) {
-        cli_warn("a producer that is not disconnected switches only when it refreshes its metadata: kafkajs needs up "
-                 "to 5 minutes, and Sarama 10. Until then, order between producers is not kept, and after the wait "
-                 "neither is its "
-                 "own. Restarting it makes it switch at once");
-    }
-    if (has_sarama(preview) && wait_ms <= SARAMA_REFRESH_MS) {
-        cli_warn("a sarama producer that sends nothing during the wait can need 10 minutes to switch: if yours may be "
-                 "idle, use --producer-wait 11m");
-    }
-    if (wait_ms <= CLIENT_REFRESH_MS) {
-        cli_warn("a wait of 5 minutes or less keeps the order only of producers that are connected and sending");
+        cli_warnf("a producer that is not disconnected switches only when it refreshes its metadata, so the hold may "
+                  "wait up to %s for it. Until then, order between producers is not kept. A restart makes it switch",
+                  lag_duration(preview->producer_wait_ms, text));
     }
 }
 
@@ -161,20 +136,10 @@ static json_t *result_json(const char *topic, bool altered, const void *response
     return out;
 }
 
-static void print_addition_json(const Cairn__Native__AddHeldPartitionsRequest *request, const Preview *preview)
-{
-    json_t *out = result_json(request->name, !request->validate_only, preview);
-
-    json_object_set_new(out, "producer_wait_ms", json_integer(request->producer_wait_ms));
-    json_print(out);
-}
-
 static int ask_to_add(struct cli *cli, Cairn__Native__AddHeldPartitionsRequest *request, Preview **preview)
 {
     struct cairn_error error;
 
-    message_free(*preview);
-    *preview = NULL;
     request->timeout_ms = cli_left_ms(cli);
     if (admin_ask(cli->client, request, request->timeout_ms, "add partitions", (void *)preview, &error) == 0) {
         return EXIT_OK;
@@ -182,7 +147,7 @@ static int ask_to_add(struct cli *cli, Cairn__Native__AddHeldPartitionsRequest *
     return cli_fail(&error);
 }
 
-/* The hold waits for the groups that the operator has seen, even if one has lost its members since. That cannot be done
+/* The hold waits for the groups that the operator has seen, even if the readers have changed since. That cannot be done
  * if a name is hidden; then the node chooses again. */
 static void name_awaited_groups(Cairn__Native__AddHeldPartitionsRequest *request, const Preview *preview, char **names)
 {
@@ -215,7 +180,7 @@ static int confirm_and_add(struct cli *cli, Cairn__Native__AddHeldPartitionsRequ
         rv = ask_to_add(cli, request, &added);
     }
     if (rv == EXIT_OK && cli->json) {
-        print_addition_json(request, added);
+        json_print(result_json(request->name, true, added));
     } else if (rv == EXIT_OK) {
         printf("\nAltered topic %s. To follow the hold: cairn topic describe %s\n", request->name, request->name);
     }
@@ -227,7 +192,7 @@ static int confirm_and_add(struct cli *cli, Cairn__Native__AddHeldPartitionsRequ
 static int add(struct cli *cli, const char *topic, const struct keep_order_args *a)
 {
     Cairn__Native__AddHeldPartitionsRequest request = CAIRN__NATIVE__ADD_HELD_PARTITIONS_REQUEST__INIT;
-    int64_t wait_ms = CLIENT_REFRESH_MS + SWITCH_MARGIN_MS;
+    int64_t wait_ms = HOLD_DEFAULT_WAIT_MS;
     Preview *preview = NULL;
 
     if (a->producer_wait != NULL &&
@@ -239,23 +204,22 @@ static int add(struct cli *cli, const char *topic, const struct keep_order_args 
     request.producer_wait_ms = (uint32_t)wait_ms;
     request.groups = (char **)(uintptr_t)a->groups.items;
     request.n_groups = a->groups.count;
+    request.excluded_groups = (char **)(uintptr_t)a->excluded_groups.items;
+    request.n_excluded_groups = a->excluded_groups.count;
+    request.is_default_wait = a->producer_wait == NULL;
     request.validate_only = true;
     int rv = ask_to_add(cli, &request, &preview);
-    if (rv == EXIT_OK && a->producer_wait == NULL && has_sarama(preview)) {
-        request.producer_wait_ms = SARAMA_REFRESH_MS + SWITCH_MARGIN_MS;
-        rv = ask_to_add(cli, &request, &preview);
-    }
     if (rv != EXIT_OK) {
         return rv;
     }
     if (!cli->json) {
         print_preview(cli, &request, preview);
     }
-    warn_of_clients(preview, request.producer_wait_ms);
+    warn_of_clients(preview);
     if (!a->dry_run) {
         rv = confirm_and_add(cli, &request, preview, a->yes);
     } else if (cli->json) {
-        print_addition_json(&request, preview);
+        json_print(result_json(topic, false, preview));
     } else {
         printf("\nTopic %s could be altered.\n", topic);
     }

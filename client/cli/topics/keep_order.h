@@ -9,6 +9,7 @@ struct keep_order_args {
     bool enabled;
     bool release;
     struct arg_list groups;
+    struct arg_list excluded_groups;
     const char *producer_wait; /* NULL: the default */
     /* those that topic alter has anyway */
     uint32_t partitions;

@@ -456,6 +456,9 @@ struct coordinator_topic {
 };
 void coordinator_expire_unread(struct coordinator *c, const struct coordinator_topic *topics, uint32_t n);
 
+/* Begins a rebalance of each classic group that reads @topic, so that its leader assigns new partitions. */
+void coordinator_rebalance_readers(struct coordinator *c, uint64_t now_ms, const char *topic);
+
 /* The offsets of a group with retries do not expire in GROUP.retry, because it would get all old retries again. Only the
  * caller knows the configs. */
 struct coordinator_kept {

@@ -654,6 +654,20 @@ void coordinator_expire_unread(struct coordinator *c, const struct coordinator_t
     }
 }
 
+void coordinator_rebalance_readers(struct coordinator *c, uint64_t now_ms, const char *topic)
+{
+    struct live_group *g;
+    struct live_group *next;
+
+    c->now_ms = now_ms;
+    HASH_ITER (hh, c->groups, g, next) {
+        if (c->leading && !g->managed && reads_topics(false, g->protocol_type) && subscribed(g, topic)) {
+            group_rebalance(c, g);
+            coordinator_end(c, g);
+        }
+    }
+}
+
 void coordinator_forget_topic(struct coordinator *c, const struct uuid *topic)
 {
     Cairn__Command__ConsumerGroupCommand command = CAIRN__COMMAND__CONSUMER_GROUP_COMMAND__INIT;

@@ -1,7 +1,7 @@
 // One topic: its tabs, and the changes to it.
 import {actions, bones, button, bytes, bytesOf, change, clusterConfig, column, commas, configValue, count, dot, editActions, empty, erase, field, figure, get, head, hex, html,
   loaded, many, none, note, paged, paging, perSecond, period, post, rate, same, seconds, sentences, sum, table, textOf, time, unknown, upTo, use, useActivity,
-  useHistory, word, zone} from './common.js'
+  select, useHistory, word, zone} from './common.js'
 import {deadLetters, openLetters} from './dead.js'
 import {deletedTopics} from './deleted.js'
 import {groupList, offsetsAt} from './groups.js'
@@ -54,20 +54,55 @@ const purge = ({id, name}) => change({
   },
 })
 
-const grow = ({id, name}, now) => change({
-  title: `Add partitions to "${name}"`,
+const ORDERS = [['', 'Not needed: the records have no keys'], ['keep', 'Keep it'], ['give-up', 'Give it up']]
+
+async function growInOrder({id}, partitions, excluded) {
+  const request = {partitions, excluded_groups: excluded}, path = `topics/${id}/held-partitions`
+  const {groups, producers, producer_wait_ms: ms} = await post(path, {...request, validate_only: true})
+  const names = list => list.map(g => (textOf(g, 'group') || 'hidden') + (g.has_members ? '' : ' (stopped)')).join(', ') || 'None'
+  const slow = producers.filter(p => p.stays_connected).map(p => textOf(p, 'client_id') || 'unnamed')
+  return {
+    identity: JSON.stringify(groups.map(g => [textOf(g, 'group'), g.awaited])),
+    facts: [['Awaited groups', names(groups.filter(g => g.awaited))], ['Other groups', names(groups.filter(g => !g.awaited))]],
+    warning: 'Keys that move are late for every reader, until the awaited groups have finished the old partitions. Clients are disconnected once.' +
+      (slow.length ? ` These producers are not, and may take ${seconds(ms / 1000)} to switch: ${slow.join(', ')}.` : ''),
+    flags: ' --keep-order' + excluded.map(group => ' --exclude-group ' + word(group)).join(''),
+    run: () => post(path, request),
+  }
+}
+
+async function growAtOnce({id}, partitions, givesUp) {
+  const request = {partitions, give_up_order: givesUp, refuse_keys: true}, path = `topics/${id}/partitions`
+  const obstacle = await post(path, {...request, validate_only: true}).then(() => null, error => error.code === 'REFUSED'
+    ? sentences([error.message.split('. To go on')[0]]) + ' Choose what happens to the order of keys.' : Promise.reject(error))
+  return {
+    facts: [await readers(id)],
+    obstacle,
+    warning: givesUp && 'Most keys will map to a different partition, so their new records may be consumed before older ones by a group with lag. ' +
+      'In a compacted topic, their old values also stay in the old partitions.',
+    flags: givesUp ? ' --give-up-order' : '',
+    run: () => post(path, request),
+  }
+}
+
+const grow = (at, now) => change({
+  title: `Add partitions to "${at.name}"`,
   verb: 'Add',
-  values: {partitions: now + 1},
-  fields: v => field('New partition count', 'partitions', v.partitions, html`type="number"`),
-  preview: async ({partitions}) => ({
-    facts: [['Partitions', `${now} → ${+partitions}`], ['Bytes moved', 'None'], await readers(id)],
-    obstacle: partitions <= now && 'The partition count can only be increased.',
-    warning: 'Most keys will map to a different partition, so their new records may be consumed before older ones by a group with lag. ' +
-      'In a compacted topic, their old values also stay in the old partitions. ' +
-      'To keep the order of keys, run the command with --keep-order and a multiple of the present count.',
-    command: `cairn topic alter ${word(name)} --partitions ${+partitions}`,
-    run: () => post(`topics/${id}/partitions`, {partitions}).then(() => `"${name}" has ${partitions} partitions.`),
-  }),
+  values: {partitions: now * 2, order: '', excluded: ''},
+  fields: v => [field('New partition count', 'partitions', v.partitions, html`type="number"`), select('Order of keys', 'order', v.order, ORDERS),
+    v.order === 'keep' && field('Groups not to wait for', 'excluded', v.excluded, html`placeholder="separated by commas"`)],
+  async preview({partitions, order, excluded = ''}) {
+    const facts = [['Partitions', `${now} → ${+partitions}`], ['Bytes moved', 'None']]
+    if (partitions <= now) return {facts, obstacle: 'The partition count can only be increased.'}
+    const plan = order === 'keep' ? await growInOrder(at, +partitions, excluded.split(',').map(group => group.trim()).filter(Boolean))
+      : await growAtOnce(at, +partitions, order === 'give-up')
+    return {
+      ...plan,
+      facts: [...facts, ...plan.facts],
+      command: `cairn topic alter ${word(at.name)} --partitions ${+partitions}${plan.flags}`,
+      run: () => plan.run().then(() => `"${at.name}" has ${partitions} partitions.`),
+    }
+  },
 })
 
 // Counts the records beyond the limits of a loss, which the node has found.

@@ -48,6 +48,8 @@ struct service_topic {
     const uint32_t *nodes;
     uint32_t nodes_partitions;
     const Cairn__Native__PartitionHold *hold; /* more partitions: they are held. Borrowed; NULL: they are not */
+    bool gives_up_order; /* more partitions: even if the topic is compacted, or a group reads it in order per key */
+    bool refuses_keys;   /* more partitions: without @hold or @gives_up_order, only if it has no keyed records */
     bool validate_only;
     bool confirmed;          /* alter: the user has agreed to what the change deletes, so that is not delayed */
     bool automatic;          /* create: a client has only asked for the topic's metadata */
@@ -71,7 +73,7 @@ struct service_topic {
 void service_create_topic(struct service *s, const struct service_context *ctx, struct service_topic *t);
 void service_delete_topic(struct service *s, const struct service_context *ctx, struct service_topic *t);
 /* Raise the topic's number of partitions to @partitions. @nodes, if set, names the nodes of the new ones. Ends like
- * service_create_topic(). */
+ * service_create_topic(). Errors: also ERR_REFUSED, see @gives_up_order. */
 void service_create_partitions(struct service *s, const struct service_context *ctx, struct service_topic *t);
 /* Set @configs. An empty value resets a config to its default. Errors: also ERR_REFUSED, for deletion.protection. */
 void service_alter_topic(struct service *s, const struct service_context *ctx, struct service_topic *t);

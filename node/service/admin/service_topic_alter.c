@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "node/fsm/metadata/partition_hold.h"
+#include "node/fsm/metadata/topic_config.h"
 #include "node/service/admin/admin_internal.h"
 #include "node/service/admin/config_change.h"
 #include "node/service/admin/mirror_ownership.h"
@@ -113,16 +114,34 @@ static void add_partitions(void *data, int error, const char *ordered_group, int
     cairn__command__metadata_command__free_unpacked(command, NULL);
 }
 
+static void growth_checked(struct service_topic *t, int error)
+{
+    add_partitions(t, error, NULL, 0);
+}
+
+/* If not, that error comes first. Scripts take "the topic has so many already" for success. */
+static bool can_grow(const struct service_topic *t)
+{
+    const struct metadata_topic *topic =
+        metadata_fsm_topic_named(service_metadata(t->service), t->name != NULL ? t->name : "");
+    char ignored[ERRMSG_SIZE];
+
+    return topic != NULL && t->partitions > topic->n_partitions && metadata_check_growth(topic, ignored) == 0 &&
+           mirror_check_new_partitions(topic, t->partitions, ignored) == 0;
+}
+
 static void create_partitions_known(struct cluster_barrier *barrier, int error)
 {
     struct service_topic *t = container_of(barrier, struct service_topic, barrier);
 
     if (error != 0) {
         service_topic_finish(t, error, NULL);
-    } else if (t->hold != NULL) {
+    } else if (t->hold != NULL || !can_grow(t)) {
         add_partitions(t, 0, NULL, 0);
+    } else if (t->gives_up_order) {
+        service_find_ordered_group(t->service, t->name, add_partitions, t);
     } else {
-        service_find_ordered_group(t->service, t->name != NULL ? t->name : "", add_partitions, t);
+        t->service->hooks.check_growth(t, growth_checked);
     }
 }
 

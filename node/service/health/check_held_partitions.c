@@ -23,7 +23,10 @@ static bool is_stuck(const Cairn__Native__HoldStatus *status)
     if (status->stage == CAIRN__NATIVE__HOLD_STAGE__HOLD_LEADERS) {
         return status->stage_ms >= LEADERS_STUCK_MS;
     }
-    return status->stage != CAIRN__NATIVE__HOLD_STAGE__HOLD_PRODUCERS && status->stage_ms >= STUCK_MS;
+    if (status->stage == CAIRN__NATIVE__HOLD_STAGE__HOLD_PRODUCERS) {
+        return status->waited_ms >= (uint64_t)status->producer_wait_ms + STUCK_MS && status->stage_ms >= STUCK_MS;
+    }
+    return status->stage_ms >= STUCK_MS;
 }
 
 static void report(struct check *c, const struct metadata_topic *t, const Cairn__Native__HoldStatus *status)

@@ -2,6 +2,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include "node/service/hold/hold_internal.h"
 #include "node/service/service_rights.h"
@@ -52,35 +53,65 @@ static int compare_readers(const void *a, const void *b)
     return strcmp(((const Cairn__Native__TopicReader *)a)->group, ((const Cairn__Native__TopicReader *)b)->group);
 }
 
-/* A misspelled name would protect nobody, so each named group must be a reader. */
-static int choose_groups(struct service_hold_change *change, Cairn__Native__TopicClientsResponse *clients)
+/* A misspelled name would have no effect, so each named group must be a reader. */
+static int mark_groups(struct service_topic *topic, Cairn__Native__TopicClientsResponse *clients, char *const *names,
+                       size_t n, bool awaited)
 {
-    const Cairn__Native__AddHeldPartitionsRequest *request = change->addition;
-    struct service_topic *topic = &change->topic;
     char name[ERRMSG_SIZE / 2];
 
-    for (size_t i = 0; i < clients->n_groups; i++) {
-        clients->groups[i]->awaited = request->n_groups == 0 && clients->groups[i]->has_members;
-    }
-    for (size_t k = 0; k < request->n_groups; k++) {
-        int rv = service_authorize_as(topic->service, topic->ctx, ACL_DESCRIBE, ACL_GROUP, request->groups[k]);
+    for (size_t k = 0; k < n; k++) {
+        int rv = service_authorize_as(topic->service, topic->ctx, ACL_DESCRIBE, ACL_GROUP, names[k]);
         size_t i = 0;
 
         if (rv != 0) {
             return rv;
         }
-        while (i < clients->n_groups && strcmp(clients->groups[i]->group, request->groups[k]) != 0) {
+        while (i < clients->n_groups && strcmp(clients->groups[i]->group, names[k]) != 0) {
             i++;
         }
         if (i == clients->n_groups) {
             (void)snprintf(topic->text, sizeof topic->text,
                            "group %s has neither members nor offsets in this topic: see cairn group list",
-                           log_quote(name, sizeof name, request->groups[k]));
+                           log_quote(name, sizeof name, names[k]));
             return ERR_GROUP_NOT_FOUND;
         }
-        clients->groups[i]->awaited = true;
+        clients->groups[i]->awaited = awaited;
     }
     return 0;
+}
+
+/* Only the operator knows whether such a group is just slow, or keeps its position to itself. */
+static int refuse_group(struct service_topic *topic, const char *group)
+{
+    char name[ERRMSG_SIZE / 4] = "(hidden)";
+
+    if (service_may(topic->service, topic->ctx, ACL_DESCRIBE, ACL_GROUP, group)) {
+        log_quote(name, sizeof name, group);
+    }
+    (void)snprintf(topic->text, sizeof topic->text,
+                   "group %s has not committed in all partitions, so the hold might never end. Run \"cairn topic "
+                   "alter\" with --exclude-group for it, or name the groups to wait for with --group",
+                   name);
+    return ERR_REFUSED;
+}
+
+static int choose_groups(struct service_hold_change *change, Cairn__Native__TopicClientsResponse *clients)
+{
+    const Cairn__Native__AddHeldPartitionsRequest *request = change->addition;
+
+    for (size_t i = 0; i < clients->n_groups; i++) {
+        clients->groups[i]->awaited = request->n_groups == 0;
+    }
+    int rv = mark_groups(&change->topic, clients, request->groups, request->n_groups, true);
+    if (rv == 0) {
+        rv = mark_groups(&change->topic, clients, request->excluded_groups, request->n_excluded_groups, false);
+    }
+    for (size_t i = 0; rv == 0 && request->n_groups == 0 && i < clients->n_groups; i++) {
+        if (clients->groups[i]->awaited && clients->groups[i]->lacks_commits) {
+            rv = refuse_group(&change->topic, clients->groups[i]->group);
+        }
+    }
+    return rv;
 }
 
 static void partitions_added(struct service_topic *topic)
@@ -108,6 +139,12 @@ static int prepare_hold(struct service_hold_change *change, Cairn__Native__Topic
         return ERR_LEADER_NOT_READY;
     }
     message_sort(clients, "groups", compare_readers, true);
+    for (size_t i = 0; change->addition->is_default_wait && i < clients->n_producers; i++) {
+        uint32_t limit_ms = hold_refresh_limit_ms(clients->producers[i]->software, clients->producers[i]->client_id);
+
+        change->hold.producer_wait_ms = MAX(change->hold.producer_wait_ms, limit_ms);
+    }
+    response->producer_wait_ms = change->hold.producer_wait_ms;
     hold_trim_producers(clients);
     response->more_producers = clients->more_producers;
     int rv = choose_groups(change, clients);

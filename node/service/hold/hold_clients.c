@@ -50,7 +50,7 @@ static int add_producers(const struct service *s, const struct uuid *topic, Cair
 {
     list_for_each (pos, &s->clients) {
         const struct service_client *client = list_entry(pos, struct service_client, link);
-        if (!service_producer_has(&client->producer, topic)) {
+        if (!topic_filter_has(&client->producer.produced, topic)) {
             continue;
         }
         Cairn__Native__TopicProducer *p = message_add(out, "producers");
@@ -59,17 +59,18 @@ static int add_producers(const struct service *s, const struct uuid *topic, Cair
             !hold_set_text(&p->software_version, client->who->software_version)) {
             return ERR_NOMEM;
         }
-        p->stays_connected = client->must_stay(client);
+        p->stays_connected = client->reaction(client) != CLIENT_REFRESHES;
     }
     hold_trim_producers(out);
     return 0;
 }
 
-static int add_reader(const struct service_lag_group *group, bool has_members, const struct uuid *topic,
-                      Cairn__Native__TopicClientsResponse *out)
+static int add_reader(const struct service_lag_group *group, const struct coordinator_fetch *f,
+                      const struct uuid *topic, Cairn__Native__TopicClientsResponse *out)
 {
     Cairn__Native__TopicReader *reader = NULL;
     bool is_known = true;
+    bool has_commits = false;
 
     for (uint32_t i = 0; i < group->n_parts; i++) {
         const struct service_lag_part *part = &group->parts[i];
@@ -83,9 +84,14 @@ static int add_reader(const struct service_lag_group *group, bool has_members, c
             }
         }
         is_known &= part->error == 0;
-        reader->has_members |= has_members && part->subscribed;
+        reader->has_members |= f->activity.n_members > 0 && part->subscribed;
+        reader->lacks_commits |= !f->share && part->offset < 0 && part->lag > 0;
+        has_commits |= part->offset >= 0;
         reader->lag = is_known ? reader->lag + part->lag : -1;
         reader->lag_ms = is_known ? MAX(reader->lag_ms, part->lag_ms) : -1;
+    }
+    if (reader != NULL && !f->share && !has_commits) {
+        reader->lacks_commits = true;
     }
     return 0;
 }
@@ -123,7 +129,7 @@ static void groups_measured(struct task *t, void *data)
         const struct service_lag_group *group = &lag->groups[i];
 
         if (group->error == 0) {
-            rv = add_reader(group, f->activity.n_members > 0, &search->topic, response);
+            rv = add_reader(group, f, &search->topic, response);
         } else if (group->error == ERR_GROUP_NOT_FOUND && f->share) {
             rv = add_unmeasured_reader(f, search->name, response);
         } else if (group->error != ERR_GROUP_NOT_FOUND && group->error != ERR_NOT_FOUND) {

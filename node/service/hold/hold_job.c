@@ -5,6 +5,9 @@
 #include <string.h>
 #include <sys/param.h>
 
+#define HASH_NONFATAL_OOM 1
+#include <uthash.h>
+
 #include "node/cluster/outages.h"
 #include "node/service/consumer/service_group.h"
 #include "node/service/hold/hold_internal.h"
@@ -16,14 +19,26 @@
 
 #define PAUSE_MS 500
 #define RETRIES_MS 10000 /* after a change of leader, producers may still be sending old batches again */
+#define SETTLE_MS 1000   /* without a moved key, before the ends are noted. The rest of HOLD_QUIET_MS comes later */
 #define RELEASE_TIMEOUT_MS 5000
 
 struct hold_job {
     Cairn__Native__HoldProgress *progress;
     uint64_t counted_ms; /* the durations in @progress go up to this time */
     uint64_t terms;      /* the sum of the old partitions' terms, ... */
-    uint64_t stable_ms;  /* ... and since when they have had these leaders */
+    uint64_t elected_ms; /* ... and when one of them last got a leader; 0: not since the hold began */
     uint64_t outage_ms;  /* when one of their nodes last went silent; 0: none has */
+};
+
+/* The processes with one host, client id and software. Nodes cannot tell these apart, but can count them. */
+struct client_count {
+    uint64_t key;
+    const char *client_id; /* NULL: no node has listed it as stale */
+    uint32_t processes;    /* the most connections with records that one node has listed */
+    uint32_t refreshes;
+    uint32_t node;   /* the last one that has listed it, ... */
+    uint32_t listed; /* ... with so many such connections */
+    UT_hash_handle hh;
 };
 
 struct hold_job_round {
@@ -33,7 +48,14 @@ struct hold_job_round {
     bool has_positions;
     int64_t *positions;    /* of that group in the old partitions; -1: none */
     int64_t *ends;         /* of the old partitions; -1: no leader has reported it */
-    uint32_t awaited_node; /* it has not answered, or has producers left to disconnect; 0: none */
+    uint32_t awaited_node; /* it has not answered, or has clients left to disconnect; 0: none */
+    bool is_stable;        /* has_stable_leaders() */
+    uint32_t n_nodes;      /* that have listed all of their stale clients */
+    uint32_t n_asked;
+    struct client_count *clients;
+    uint64_t quiet_ms;   /* the least of all nodes */
+    bool has_moved_keys; /* on any node */
+    const char *mover;   /* NULL: none */
 };
 
 static Cairn__Native__HoldStatus *status_of(const struct task *t)
@@ -271,14 +293,64 @@ static bool has_stable_leaders(struct task *t)
             job->outage_ms = MAX(job->outage_ms, since_ms);
         }
     }
-    if (!all_led || terms != job->terms) {
-        job->terms = terms;
-        job->stable_ms = now_ms;
+    bool is_first_look = job->terms == 0 && status_of(t)->stage == CAIRN__NATIVE__HOLD_STAGE__HOLD_METADATA;
+    if (!all_led || (terms != job->terms && !is_first_look)) {
+        job->elected_ms = now_ms;
     }
+    job->terms = terms;
     if (job->outage_ms != 0 && now_ms - job->outage_ms < HOLD_OUTAGE_MS) {
         return false;
     }
-    return now_ms - job->stable_ms >= MIN(topic->hold->producer_wait_ms, RETRIES_MS);
+    return job->elected_ms == 0 || now_ms - job->elected_ms >= MIN(topic->hold->producer_wait_ms, RETRIES_MS);
+}
+
+/* NULL: out of memory, which ends the round. */
+static struct client_count *count_of(struct task *t, uint64_t key)
+{
+    struct hold_job_round *r = t->state;
+    struct client_count *c;
+
+    HASH_FIND(hh, r->clients, &key, sizeof key, c);
+    if (c != NULL) {
+        return c;
+    }
+    c = task_alloc(t, 1, sizeof *c);
+    if (c == NULL) {
+        return NULL;
+    }
+    c->key = key;
+    HASH_ADD(hh, r->clients, key, sizeof key, c);
+    return c->hh.tbl != NULL ? c : NULL;
+}
+
+/* False: out of memory. */
+static bool count_clients(struct task *t, uint32_t node, const Cairn__Native__HoldProgressResponse *m)
+{
+    for (size_t i = 0; i < m->n_stale; i++) {
+        struct client_count *c = count_of(t, m->stale[i]->key);
+
+        if (c != NULL && c->client_id == NULL) {
+            c->client_id = task_own(t, strdup(m->stale[i]->client_id), free);
+        }
+        if (c == NULL || c->client_id == NULL) {
+            return false;
+        }
+        if (c->node != node) {
+            c->node = node;
+            c->listed = 0;
+        }
+        c->listed += m->stale[i]->carries_records;
+        c->processes = MAX(c->processes, MAX(c->listed, 1));
+    }
+    for (size_t i = 0; i < m->n_refreshes; i++) {
+        struct client_count *c = count_of(t, m->refreshes[i]);
+
+        if (c == NULL) {
+            return false;
+        }
+        c->refreshes++;
+    }
+    return true;
 }
 
 static void node_responded(struct task *t, struct peer_response *response)
@@ -289,7 +361,19 @@ static void node_responded(struct task *t, struct peer_response *response)
     if (response->error != 0 || m->connections > 0) {
         r->awaited_node = MAX(r->awaited_node, response->node);
     }
-    for (size_t i = 0; response->error == 0 && i < MIN(m->n_ends, status_of(t)->first_partition); i++) {
+    r->n_asked++;
+    if (response->error != 0) {
+        return;
+    }
+    r->n_nodes += count_clients(t, response->node, m) && m->lists_all;
+    if (m->watches_keys) {
+        r->quiet_ms = MIN(r->quiet_ms, m->quiet_ms);
+        r->has_moved_keys |= m->has_moved_keys;
+    }
+    if (m->mover[0] != '\0' && r->mover == NULL) {
+        r->mover = task_own(t, strdup(m->mover), free);
+    }
+    for (size_t i = 0; i < MIN(m->n_ends, status_of(t)->first_partition); i++) {
         r->ends[i] = MAX(r->ends[i], m->ends[i]);
     }
 }
@@ -298,12 +382,13 @@ static void call_nodes(struct task *t)
 {
     Cairn__Native__HoldProgress *progress = ((struct hold_job *)job_state(t))->progress;
     struct hold_job_round *r = t->state;
-    bool is_stable = has_stable_leaders(t) || MUTANT(ORDER_ENDS_BEFORE_WAIT);
 
+    r->is_stable = has_stable_leaders(t) || MUTANT(ORDER_ENDS_BEFORE_WAIT);
+    r->quiet_ms = UINT64_MAX;
     for (uint32_t i = 0; i < progress->status->first_partition; i++) {
         r->ends[i] = -1;
     }
-    progress->find_ends = is_stable && progress->status->stage == CAIRN__NATIVE__HOLD_STAGE__HOLD_LEADERS;
+    progress->find_ends = r->is_stable && progress->status->stage == CAIRN__NATIVE__HOLD_STAGE__HOLD_LEADERS;
     task_call(t, &(struct peer_call){.name = PEER_HOLD_PROGRESS, .request = progress, .node = PEER_ALL_LIVE_NODES},
               node_responded);
 }
@@ -344,28 +429,84 @@ void hold_propose_release(struct task *t, const struct metadata_topic *topic, ta
     task_propose_everywhere(t, &command, RELEASE_TIMEOUT_MS, cb);
 }
 
+/* NULL: each client that a node has listed has fetched the new count. */
+static const char *stale_client(const struct hold_job_round *r)
+{
+    for (const struct client_count *c = r->clients; c != NULL; c = c->hh.next) {
+        if (c->refreshes < c->processes) {
+            return c->client_id;
+        }
+    }
+    return NULL;
+}
+
+/* If a node cannot list its clients, or has gone with its list, only the producer wait is left. */
+static bool producers_have_settled(struct task *t)
+{
+    Cairn__Native__HoldProgress *progress = ((struct hold_job *)job_state(t))->progress;
+    Cairn__Native__HoldStatus *status = progress->status;
+    const struct hold_job_round *r = t->state;
+    const char *stale = stale_client(r);
+
+    if (progress->switched) {
+        status->has_backlog = r->mover != NULL && hold_set_text(&status->producer, r->mover);
+        return r->quiet_ms >= SETTLE_MS && r->awaited_node == 0;
+    }
+    progress->switched =
+        (stale == NULL && r->n_nodes == progress->nodes) || status->waited_ms >= status->producer_wait_ms;
+    (void)hold_set_text(&status->producer, stale != NULL && !progress->switched ? stale : "");
+    return false;
+}
+
+/* A moved key has come after the ends were noted, or a leader that has seen one may have failed. */
+static bool ends_are_outdated(const struct task *t)
+{
+    const Cairn__Native__HoldProgress *progress = ((struct hold_job *)job_state(t))->progress;
+    const struct hold_job_round *r = t->state;
+
+    return (r->has_moved_keys || (!progress->drained && !r->is_stable)) && !MUTANT(ORDER_ENDS_BEFORE_WAIT);
+}
+
+static void return_to_producers(Cairn__Native__HoldProgress *progress)
+{
+    progress->drained = false;
+    progress->status->stage = CAIRN__NATIVE__HOLD_STAGE__HOLD_PRODUCERS;
+    progress->status->stage_ms = 0;
+    for (size_t i = 0; i < progress->status->n_groups; i++) {
+        progress->status->groups[i]->lag = -1;
+        progress->status->groups[i]->idle_ms = 0;
+    }
+}
+
 static void advance(struct task *t)
 {
     const struct metadata_topic *topic = topic_of(t);
+    Cairn__Native__HoldProgress *progress = ((struct hold_job *)job_state(t))->progress;
     Cairn__Native__HoldStatus *status = status_of(t);
     struct hold_job_round *r = t->state;
     struct logger *logger = t->service->env->logger;
     bool is_over = false;
 
     status->node = r->awaited_node;
+    progress->nodes = MAX(progress->nodes, r->n_asked);
     switch (status->stage) {
     case CAIRN__NATIVE__HOLD_STAGE__HOLD_METADATA:
     case CAIRN__NATIVE__HOLD_STAGE__HOLD_DISCONNECT:
         is_over = r->awaited_node == 0;
         break;
     case CAIRN__NATIVE__HOLD_STAGE__HOLD_PRODUCERS:
-        is_over = status->waited_ms >= status->producer_wait_ms || MUTANT(ORDER_ENDS_BEFORE_WAIT);
+        is_over = producers_have_settled(t) || MUTANT(ORDER_ENDS_BEFORE_WAIT);
         break;
     case CAIRN__NATIVE__HOLD_STAGE__HOLD_LEADERS:
         is_over = note_ends(t);
         break;
     default:
-        if (hold_slowest_group(status) == NULL) {
+        if (ends_are_outdated(t)) {
+            return_to_producers(progress);
+            break;
+        }
+        progress->drained |= (r->quiet_ms >= HOLD_QUIET_MS && r->awaited_node == 0) || MUTANT(ORDER_ENDS_BEFORE_WAIT);
+        if (progress->drained && hold_slowest_group(status) == NULL) {
             log_event(logger, status->deleted_records > 0 ? LOG_WARN : LOG_INFO, "partitions_released",
                       "topic=%s held_records=%lld deleted_records=%lld", topic->name, (long long)status->held_records,
                       (long long)status->deleted_records);
@@ -374,9 +515,15 @@ static void advance(struct task *t)
     }
     if (is_over) {
         status->stage++;
+        status->has_backlog = false;
         status->stage_ms = 0;
         ((struct hold_job *)job_state(t))->counted_ms = env_now_ms(t->service->env); /* the wait begins only now */
     }
+}
+
+static void round_free(struct task *t)
+{
+    HASH_CLEAR(hh, ((struct hold_job_round *)t->state)->clients);
 }
 
 static const char *key_at(const struct service *s, uint32_t i, uint64_t *key)
@@ -412,5 +559,5 @@ const struct job_kind partition_hold_job = {
     .pause_ms = PAUSE_MS,
     .has_own_finding = true,
     .instance.size = sizeof(struct hold_job),
-    .round.size = sizeof(struct hold_job_round),
+    .round = {.size = sizeof(struct hold_job_round), .free = round_free},
 };

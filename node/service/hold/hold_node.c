@@ -1,34 +1,15 @@
 /* Each node's part in a hold. It remembers the progress that the metadata leader sends, so that it can describe it, and
- * continue from it as the next leader. It also disconnects its producers, and looks up the ends of its partitions. */
+ * continue from it as the next leader. It also wakes its groups, and looks up the ends of its partitions. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "node/service/hold/hold_internal.h"
-#include "node/service/hold/stale_counts.h"
-#include "node/service/service_client.h"
 #include "node/service/service_rights.h"
 #include "node/service/service_view.h"
 #include "node/service/task/job.h"
+#include "node/shard/coordinator/coordinator_replica.h"
 #include "proto/native/merge.h"
-
-#define FRANZ_GO_AGAIN_MS 6000
-
-struct known_hold {
-    struct uuid topic;
-    uint64_t index;
-    Cairn__Native__HoldProgress *progress; /* NULL: none has arrived */
-    bool disconnects;                      /* the producers whose connections began ... */
-    int64_t connected_by_ms;               /* ... by this time */
-};
-
-/* The holds in the metadata at @revision, so that nobody else has to look through all topics. */
-struct hold_feature {
-    uint64_t revision;
-    struct known_hold *holds;
-    uint32_t n;
-    struct stale_counts stale_counts;
-};
 
 /* ---- the table ---- */
 
@@ -67,6 +48,9 @@ int service_init_holds(struct service *s)
         return ERR_NOMEM;
     }
     s->holds->stale_counts.service = s;
+    list_init(&s->holds->closed);
+    s->hooks.client_left = hold_client_left;
+    s->hooks.check_growth = hold_check_growth;
     return 0;
 }
 
@@ -80,12 +64,14 @@ void service_holds_tick(struct service *s)
     struct hold_feature *f = s->holds;
 
     stale_counts_tick(&f->stale_counts);
+    hold_expire_connections(f, env_now_ms(s->env));
     if (!service_is_formed(s) || f->revision == metadata_fsm_revision(service_metadata(s))) {
         return;
     }
     for (uint32_t i = f->n; i-- > 0;) {
         if (hold_topic(s, f->holds[i].index) == NULL) {
             message_free(f->holds[i].progress);
+            free(f->holds[i].refreshes);
             f->holds[i] = f->holds[--f->n];
         }
     }
@@ -99,7 +85,8 @@ void service_holds_tick(struct service *s)
             return; /* the next tick tries again */
         }
         f->holds = grown;
-        f->holds[f->n++] = (struct known_hold){.topic = t->id, .index = t->hold->index};
+        f->holds_seen++;
+        f->holds[f->n++] = (struct known_hold){.topic = t->id, .index = t->hold->index, .number = f->holds_seen};
         jobs_update_soon(s);
     }
     f->revision = metadata_fsm_revision(service_metadata(s));
@@ -109,7 +96,9 @@ void service_free_holds(struct service *s)
 {
     for (uint32_t i = 0; i < s->holds->n; i++) {
         message_free(s->holds->holds[i].progress);
+        free(s->holds->holds[i].refreshes);
     }
+    hold_expire_connections(s->holds, UINT64_MAX);
     free(s->holds->holds);
 }
 
@@ -117,11 +106,16 @@ void service_free_holds(struct service *s)
 
 bool hold_set_text(char **field, const char *text)
 {
+    char *copy = strdup(text);
+
+    if (copy == NULL) {
+        return false;
+    }
     if (*field != protobuf_c_empty_string) {
         free(*field);
     }
-    *field = strdup(text);
-    return *field != NULL;
+    *field = copy;
+    return true;
 }
 
 Cairn__Native__HoldProgress *hold_copy_progress(const struct service *s, const struct metadata_topic *t)
@@ -162,6 +156,23 @@ const Cairn__Native__HoldGroup *hold_slowest_group(const Cairn__Native__HoldStat
     return slowest;
 }
 
+static void explain_producers(const Cairn__Native__HoldStatus *status, char text[ERRMSG_SIZE])
+{
+    char name[ERRMSG_SIZE / 3];
+    char example[ERRMSG_SIZE / 2] = "";
+
+    if (status->has_backlog) {
+        (void)snprintf(text, ERRMSG_SIZE, "producer %s to finish its records for the old partitions",
+                       log_quote(name, sizeof name, status->producer));
+        return;
+    }
+    if (status->producer[0] != '\0') {
+        (void)snprintf(example, sizeof example, ", such as %s", log_quote(name, sizeof name, status->producer));
+    }
+    (void)snprintf(text, ERRMSG_SIZE, "the producers to switch to the new partition count%s (%llu of at most %u s)",
+                   example, (unsigned long long)status->waited_ms / 1000, status->producer_wait_ms / 1000);
+}
+
 static void explain(const Cairn__Native__HoldStatus *status, char text[ERRMSG_SIZE])
 {
     const Cairn__Native__HoldGroup *group = hold_slowest_group(status);
@@ -175,17 +186,16 @@ static void explain(const Cairn__Native__HoldStatus *status, char text[ERRMSG_SI
         log_quote(name, sizeof name, group->group);
     }
     if (status->stage == CAIRN__NATIVE__HOLD_STAGE__HOLD_METADATA) {
-        (void)snprintf(text, ERRMSG_SIZE, "%s to learn of the new partitions", nodes);
+        (void)snprintf(text, ERRMSG_SIZE, "%s to be ready for the new partitions", nodes);
     } else if (status->stage == CAIRN__NATIVE__HOLD_STAGE__HOLD_DISCONNECT) {
-        (void)snprintf(text, ERRMSG_SIZE, "%s to disconnect the topic's producers", nodes);
+        (void)snprintf(text, ERRMSG_SIZE, "%s to disconnect the topic's clients", nodes);
     } else if (status->stage == CAIRN__NATIVE__HOLD_STAGE__HOLD_PRODUCERS) {
-        (void)snprintf(text, ERRMSG_SIZE, "the producers to switch to the new partition count (%llu of %u s)",
-                       (unsigned long long)status->waited_ms / 1000, status->producer_wait_ms / 1000);
+        explain_producers(status, text);
     } else if (status->stage == CAIRN__NATIVE__HOLD_STAGE__HOLD_LEADERS) {
         (void)snprintf(text, ERRMSG_SIZE,
                        "all old partitions to have a stable leader (for 70 s if one has gone silent)");
     } else if (group == NULL) {
-        (void)snprintf(text, ERRMSG_SIZE, "the metadata group to commit the release");
+        (void)snprintf(text, ERRMSG_SIZE, "the last batches of the producers");
     } else if (group->lag < 0) {
         (void)snprintf(text, ERRMSG_SIZE, "the coordinator of group %s to report its offsets", name);
     } else {
@@ -221,37 +231,35 @@ Cairn__Native__HoldStatus *service_describe_hold(const struct service *s, const 
 
 /* ---- the metadata leader's call ---- */
 
-/* A connection that began after the others were closed is left alone, so neither a new metadata leader nor the restart
- * of this node disconnects a producer again. franz-go is the exception: after a disconnect, it keeps metadata that is
- * less than 5 s old (MetadataMinAge), and would then use the old count for 5 minutes. */
-static bool may_have_old_count(const struct service *s, const struct known_hold *h, const struct service_client *client)
+/* The leader of a classic group assigns the new partitions. With librdkafka, only a rebalance makes it look for them.
+ */
+static void wake_groups(struct task *t, const struct metadata_topic *topic)
 {
-    int64_t by_ms = h->connected_by_ms;
+    const struct metadata_topic *coordinators = metadata_fsm_coordinators(service_metadata(t->service));
+    const char *name = task_own(t, strdup(topic->name), free);
 
-    if (strcmp(client->who->software, "kgo") == 0 && (int64_t)env_now_ms(s->env) >= by_ms + FRANZ_GO_AGAIN_MS) {
-        by_ms += FRANZ_GO_AGAIN_MS;
-    }
-    return (int64_t)client->entered_ms <= by_ms;
-}
+    for (uint32_t i = 0; name != NULL && coordinators != NULL && i < coordinators->n_partitions; i++) {
+        uint64_t group = coordinators->partitions[i].group;
+        bool leads = service_leader_of(t->service, group, NULL) == service_self(t->service);
+        struct coordinator_wakeup *wakeup = leads ? task_alloc(t, 1, sizeof *wakeup) : NULL;
 
-/* Returns how many connections are still to be closed. */
-static uint32_t disconnect_producers(struct service *s, struct known_hold *h)
-{
-    uint32_t open = 0;
-
-    if (!h->disconnects) {
-        h->disconnects = true;
-        h->connected_by_ms = (int64_t)env_now_ms(s->env) - (int64_t)h->progress->status->waited_ms;
-    }
-    list_for_each (pos, &s->clients) {
-        struct service_client *client = list_entry(pos, struct service_client, link);
-        if (service_producer_has(&client->producer, &h->topic) && may_have_old_count(s, h, client) &&
-            !client->must_stay(client)) {
-            client->producer.must_reconnect = true;
-            open++;
+        if (wakeup != NULL) {
+            *wakeup = (struct coordinator_wakeup){.op.run = coordinator_wakeup_run, .group = group, .topic = name};
+            task_on_shard(t, group, &wakeup->op, NULL);
         }
     }
-    return open;
+}
+
+static void begin_disconnects(struct task *t, struct known_hold *h, const struct metadata_topic *topic)
+{
+    const Cairn__Native__HoldStatus *status = h->progress->status;
+
+    h->disconnects = true;
+    h->connected_by_ms = (int64_t)env_now_ms(t->service->env) - (int64_t)status->waited_ms;
+    h->has_missed_disconnect = status->stage > CAIRN__NATIVE__HOLD_STAGE__HOLD_DISCONNECT;
+    if (!h->has_missed_disconnect) {
+        wake_groups(t, topic);
+    }
 }
 
 struct end_lookup {
@@ -271,7 +279,7 @@ static void end_found(struct task *t, void *op)
 /* The lookups are linearizable: a deposed leader would report an end that is too low. */
 static void find_ends(struct task *t, const struct metadata_topic *topic, Cairn__Native__HoldProgressResponse *response)
 {
-    response->ends = task_alloc(t, topic->hold->first, sizeof *response->ends);
+    response->ends = calloc(topic->hold->first, sizeof *response->ends);
     for (uint32_t i = 0; response->ends != NULL && i < topic->hold->first; i++) {
         uint64_t group = topic->partitions[i].group;
         bool leads = service_leader_of(t->service, group, NULL) == service_self(t->service);
@@ -319,7 +327,8 @@ void hold_handle_progress(struct task *t, void *data)
         peer_respond_error(t, topic == NULL ? ERR_NOT_FOUND : ERR_MALFORMED);
         return;
     }
-    Cairn__Native__HoldProgressResponse *response = task_alloc(t, 1, sizeof *response);
+    Cairn__Native__HoldProgressResponse *response =
+        task_own(t, message_new(&cairn__native__hold_progress_response__descriptor), message_free);
     Cairn__Native__HoldProgress *copy = response != NULL ? message_copy(request) : NULL;
     if (copy == NULL) {
         peer_respond_error(t, ERR_NOMEM);
@@ -328,10 +337,10 @@ void hold_handle_progress(struct task *t, void *data)
     struct known_hold *h = find(s, request->index);
     message_free(h->progress);
     h->progress = copy;
-    cairn__native__hold_progress_response__init(response);
-    if (request->status->stage >= CAIRN__NATIVE__HOLD_STAGE__HOLD_DISCONNECT) {
-        response->connections = disconnect_producers(s, h);
+    if (request->status->stage >= CAIRN__NATIVE__HOLD_STAGE__HOLD_DISCONNECT && !h->disconnects) {
+        begin_disconnects(t, h, topic);
     }
+    hold_report_producers(s, h, response);
     if (request->find_ends) {
         find_ends(t, topic, response);
     }

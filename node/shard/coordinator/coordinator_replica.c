@@ -443,6 +443,18 @@ void coordinator_topics_run(struct shard *shard, struct shard_op *shard_op)
     shard_op_complete(shard_op);
 }
 
+void coordinator_wakeup_run(struct shard *shard, struct shard_op *shard_op)
+{
+    struct coordinator_wakeup *op = container_of(shard_op, struct coordinator_wakeup, op);
+    struct coordinator_replica *r = coordinator_replica_find(shard, op->group);
+
+    if (coordinator_replica_check(r) == 0) {
+        coordinator_rebalance_readers(r->coordinator, now_ms(r), op->topic);
+        replica_mark_dirty(&r->replica);
+    }
+    shard_op_complete(shard_op);
+}
+
 void coordinator_topics_forget_run(struct shard *shard, struct shard_op *shard_op)
 {
     struct coordinator_topics *op = container_of(shard_op, struct coordinator_topics, op);

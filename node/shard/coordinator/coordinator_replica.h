@@ -63,6 +63,14 @@ struct coordinator_topics {
 void coordinator_topics_run(struct shard *shard, struct shard_op *op);
 void coordinator_topics_forget_run(struct shard *shard, struct shard_op *op);
 
+/* coordinator_rebalance_readers(), if this replica leads. */
+struct coordinator_wakeup {
+    struct shard_op op;
+    uint64_t group;
+    const char *topic;
+};
+void coordinator_wakeup_run(struct shard *shard, struct shard_op *op);
+
 /* ---- for this room and the simulator's oracles ------------------------------------------------------------------ */
 
 struct coordinator_replica;

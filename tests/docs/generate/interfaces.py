@@ -20,7 +20,7 @@ KAFKA_REMARKS = {
 }
 SOFTWARE = {
     "UNNAMED": "all without a software name",
-    "UNKNOWN": "all without a software name or a known default client id",
+    "RECONNECTING": "Java, franz-go, librdkafka",
     "LIBRDKAFKA": "librdkafka",
     "NAMED_LIBRDKAFKA": "librdkafka",
     "RSKAFKA": "rskafka",

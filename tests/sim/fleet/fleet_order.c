@@ -1,15 +1,17 @@
 /* cairn-sim --order: a topic doubles twice with --keep-order, while leaders fail. Keyed producers keep the old count
- * for a part of the wait, and one of them uses transactions. A consumer group and a share group lag behind.
+ * for a while, some for longer than the producer wait, and one uses transactions. Two kinds of groups lag behind.
  *
- * When a group gets a record of a new partition, the wait must be over, and both groups must have finished all that the
- * old partitions got until then. That includes each producer's earlier records of the key. After the faults, the hold
- * must end, and every record must arrive. */
+ * A record is due if it came before the addition, or if it has a moved key and followed the addition or the last such
+ * record within HOLD_QUIET_MS. When a group gets a record of a new partition, that time must be over, and both groups
+ * must have finished all due records. After the faults, the hold must end, and every record must arrive. */
 #include <assert.h>
 #include <inttypes.h>
 #include <string.h>
 
+#include "node/service/hold/held_partitions.h"
 #include "node/shard/queue/queue_op.h"
 #include "proto/native/operate.pb-c.h"
+#include "proto/record/partitioner.h"
 #include "proto/record/record_builder.h"
 #include "tests/sim/fleet/fleet_bank.h"
 #include "tests/sim/fleet/fleet_caller.h"
@@ -24,8 +26,9 @@
 #define PRODUCERS 3 /* the last one has the transactions */
 #define OFFSETS_MAX 4096
 #define WAIT_MS 4000
-#define SURE_WAIT_NS (WAIT_MS * SIM_MS * 9 / 10) /* the nodes' clocks may run fast */
-#define FAULTY_STEPS 400
+#define SURE_QUIET_NS (HOLD_QUIET_MS * SIM_MS * 9 / 10) /* the nodes' clocks may run fast */
+#define BACKLOG_MAX_NS (5 * WAIT_MS * SIM_MS)
+#define FAULTY_STEPS 800
 #define LIMIT_NS (120 * SIM_S)
 #define TEXT(s) ((char *)(uintptr_t)(s))
 
@@ -45,7 +48,7 @@ static struct script {
     uint32_t serial;
     struct {
         uint64_t group;
-        int64_t due_end;                     /* it had the records before this offset when the wait ended */
+        int64_t due_end;                     /* after its last due record */
         int64_t position;                    /* of the consumer group's fetches */
         bool finished[READERS][OFFSETS_MAX]; /* the commit or the acknowledgement was sent */
         int32_t sequence;                    /* in the open transaction */
@@ -108,10 +111,12 @@ static int64_t first_unfinished(enum reader r, uint32_t partition, int64_t end)
     return -1;
 }
 
-static void note_due_ends(void)
+/* @partition has acknowledged a moved key at @offset, which was sent at @sent_ns. */
+static void note_moved_key(uint32_t partition, int64_t offset, uint64_t sent_ns)
 {
-    for (uint32_t i = 0; now_ns() < s.wait_end_ns && i < s.old_count; i++) {
-        s.partitions[i].due_end = removed_end(s.fleet->oracle, s.partitions[i].group);
+    if (now_ns() < s.wait_end_ns) {
+        s.partitions[partition].due_end = offset + 1;
+        s.wait_end_ns = sent_ns + SURE_QUIET_NS;
     }
 }
 
@@ -170,20 +175,38 @@ static void end_transaction(void)
     }
 }
 
+/* The key that every hash gives the remainder of @n, so that a node knows from one record whether it has moved. */
+static uint32_t key_for(uint32_t n)
+{
+    uint32_t key = n << 16;
+
+    for (uint8_t hash = 0; hash < (uint8_t)ONCE_PARTITIONERS;) {
+        if (once_partitioner_hash(hash, (const uint8_t *)&key, sizeof key) % PARTITIONS_MAX == n % PARTITIONS_MAX) {
+            hash++;
+        } else {
+            key++;
+            hash = 0;
+        }
+    }
+    return key;
+}
+
 /* Nothing is sent again: the oracle takes from the log what has arrived. */
 static void produce(unsigned producer)
 {
     Cairn__Native__ProduceRequest m = CAIRN__NATIVE__PRODUCE_REQUEST__INIT;
     Cairn__Native__ProducePartition p = CAIRN__NATIVE__PRODUCE_PARTITION__INIT;
     struct record_batch_stamp stamp = RECORD_BATCH_PLAIN;
-    uint8_t key = (uint8_t)draw(0, KEYS - 1);
+    uint32_t n = (uint32_t)draw(0, KEYS - 1);
+    uint32_t key = key_for(n);
+    uint64_t sent_ns = now_ns();
     struct caller_request request = {.message = &m};
     struct record_builder b;
     uint8_t memory[256];
     uint8_t *bytes;
 
     p.topic_id = topic_id();
-    p.partition = key % (now_ns() < s.switch_ns[producer] ? s.old_count : s.count);
+    p.partition = n % (now_ns() < s.switch_ns[producer] ? s.old_count : s.count);
     if (producer == PRODUCERS - 1) {
         stamp = s.transaction;
         stamp.base_sequence = s.partitions[p.partition].sequence++;
@@ -193,7 +216,7 @@ static void produce(unsigned producer)
     }
     s.serial++;
     record_builder_init(&b, memory, sizeof memory);
-    int rv = record_builder_append(&b, &key, 1, &s.serial, sizeof s.serial, NULL, 0, RECORD_TIMESTAMP_NONE);
+    int rv = record_builder_append(&b, &key, sizeof key, &s.serial, sizeof s.serial, NULL, 0, RECORD_TIMESTAMP_NONE);
     assert(rv == 0);
     rv = record_builder_finish(&b, &stamp, NULL, &bytes, &request.payload_size);
     assert(rv == 0);
@@ -202,8 +225,11 @@ static void produce(unsigned producer)
     m.n_partitions = 1;
     request.group = s.partitions[p.partition].group;
     request.payload = bytes;
-    if (caller_try(s.caller, &request) == NULL && producer == PRODUCERS - 1) {
+    const Cairn__Native__ProduceResponse *r = caller_try(s.caller, &request);
+    if (r == NULL && producer == PRODUCERS - 1) {
         begin_transaction();
+    } else if (r != NULL && p.partition != n % s.count) {
+        note_moved_key(p.partition, r->partitions[0]->base_offset, sent_ns);
     }
 }
 
@@ -381,7 +407,6 @@ static void step(bool ends_transactions)
     if (ends_transactions && draw(0, 19) == 0) {
         end_transaction();
     }
-    note_due_ends();
     read_somewhere(s.pace[CONSUMER], s.pace[SHARE]);
 }
 
@@ -395,11 +420,13 @@ static void add_partitions(void)
     m.groups = (char *[]){TEXT(groups[CONSUMER]), TEXT(groups[SHARE])};
     m.n_groups = READERS;
     s.old_count = s.count;
-    s.wait_end_ns = now_ns() + SURE_WAIT_NS;
+    s.wait_end_ns = now_ns() + SURE_QUIET_NS;
     for (unsigned i = 0; i < PRODUCERS; i++) {
-        s.switch_ns[i] = now_ns() + draw(0, SURE_WAIT_NS);
+        s.switch_ns[i] = now_ns() + draw(0, BACKLOG_MAX_NS);
     }
-    note_due_ends();
+    for (uint32_t i = 0; i < s.old_count; i++) {
+        s.partitions[i].due_end = removed_end(s.fleet->oracle, s.partitions[i].group);
+    }
     (void)ask(METADATA_GROUP, &m, ERR_INVALID_PARTITIONS); /* an attempt with an unknown outcome has added them */
     learn_partitions();
     ORACLE_CHECK(s.fleet->oracle, s.count == m.partitions, "order: the topic has %u partitions", s.count);
@@ -435,6 +462,7 @@ static void double_topic(struct fleet *c)
         read_somewhere(100, 100);
     }
     c->spares_hubs = false;
+    memset(s.switch_ns, 0, sizeof s.switch_ns); /* a count from before the last addition would confuse the next hold */
     for (unsigned n = 0; n < 10; n++) {
         step(!has_long_transaction);
     }

@@ -40,6 +40,7 @@ func withSarama(brokers []string) {
 	config := sarama.NewConfig()
 	config.Producer.Return.Successes = true
 	config.Producer.Retry.Max = 1000
+	config.Metadata.RefreshFrequency = 30 * time.Second // it is not disconnected
 	producer, err := sarama.NewSyncProducer(brokers, config)
 	must(err)
 	eachLine(func(key, value []byte) {

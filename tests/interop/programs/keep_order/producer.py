@@ -31,7 +31,11 @@ def with_kafka_python(bootstrap):
     """Its retries keep their order only with one request in flight."""
     library = importlib.import_module("kafka")
     producer = library.KafkaProducer(
-        bootstrap_servers=bootstrap.split(","), acks="all", retries=1000, max_in_flight_requests_per_connection=1
+        bootstrap_servers=bootstrap.split(","),
+        acks="all",
+        retries=1000,
+        max_in_flight_requests_per_connection=1,
+        metadata_max_age_ms=30000,  # it is not disconnected
     )
     for line in sys.stdin.buffer:
         producer.send("orders", value=line.strip(), key=line.split()[0])

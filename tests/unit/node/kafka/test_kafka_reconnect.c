@@ -1,4 +1,5 @@
-/* Which connections the other nodes close after a node's outage, when, and how (node/conn/conn_reconnect.c). */
+/* Which connections nodes close after an outage or for held partitions, when, and how (node/conn/conn_reconnect.c), and
+ * which producers a hold then waits for. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -6,18 +7,24 @@
 
 #include <cmocka.h>
 
+#include <stdio.h>
+
 #include "node/cluster/condition.h"
 #include "node/cluster/outages.h"
 #include "node/conn/conn_internal.h"
 #include "node/service/hold/held_partitions.h"
+#include "node/service/service_view.h"
 #include "proto/kafka/messages/api_versions.h"
 #include "proto/kafka/messages/metadata.h"
 #include "proto/native/merge.h"
+#include "proto/record/partitioner.h"
+#include "proto/record/record_builder.h"
 #include "tests/sim/world/kill.h"
 #include "tests/unit/node/fixture/kafka_socket.h"
 
 #define CLIENTS 8
 #define NOTICE_MS 7000
+#define HOLD_WAIT_MS 60000
 #define TEST(name) cmocka_unit_test_teardown(name, teardown)
 
 static struct door d;
@@ -62,17 +69,26 @@ static struct conns_stats stats(void)
     return s;
 }
 
-static void open_as(struct kafka_socket *client, const char *software, const char *version)
+/* @id NULL: a unique one. */
+static void open_with_id(struct kafka_socket *client, const char *software, const char *version, const char *id)
 {
     struct kafka_api_versions_request m;
     struct kafka_api_versions_response r;
 
     kafka_socket_close(client);
     kafka_socket_open(client, &d, survivor);
+    if (id != NULL) {
+        (void)snprintf(client->client_id, sizeof client->client_id, "%s", id);
+    }
     kafka_api_versions_request_init(&m);
     m.client_software_name = kafka_string(software);
     m.client_software_version = kafka_string(version);
     assert_true(kafka_socket_ask(client, KAFKA_API_API_VERSIONS, 3, &m, &r));
+}
+
+static void open_as(struct kafka_socket *client, const char *software, const char *version)
+{
+    open_with_id(client, software, version, NULL);
 }
 
 static void open_fetching(struct kafka_socket *client, const char *software, const char *version)
@@ -287,13 +303,27 @@ static Cairn__Native__AddHeldPartitionsResponse *add_held_partitions(void)
 
     m.name = (char[]){"t"};
     m.partitions = 6;
-    m.producer_wait_ms = 60000;
+    m.producer_wait_ms = HOLD_WAIT_MS;
     struct door_answer *a = door_wait(c, door_send(c, CALL_ADD_HELD_PARTITIONS, &m.base, NULL, 0), NOTICE_MS);
     assert_non_null(a);
     assert_int_equal(a->header.status, 0);
     void *response = cairn__native__add_held_partitions_response__unpack(NULL, a->header.message_length, a->message);
     door_answer_free(a);
     return response;
+}
+
+static void refresh(struct kafka_socket *client)
+{
+    struct kafka_metadata_request_topic t;
+    struct kafka_metadata_request m;
+    struct kafka_metadata_response r;
+
+    kafka_metadata_request_topic_init(&t);
+    kafka_metadata_request_init(&m);
+    t.name = kafka_string("t");
+    m.topics = &t;
+    m.topics_count = 1;
+    assert_true(kafka_socket_ask(client, KAFKA_API_METADATA, 9, &m, &r));
 }
 
 static void only_producers_that_lose_nothing_are_disconnected(void **state)
@@ -307,8 +337,7 @@ static void only_producers_that_lose_nothing_are_disconnected(void **state)
     assert_int_equal(door_create_topic(&d, "other", 3, 3, &other), 0);
     open_as(&clients[0], "apache-kafka-java", "4.4.0");
     produce_to(&clients[0], "t");
-    kafka_socket_open(&clients[1], &d, survivor);
-    strcpy(clients[1].client_id, "sarama");
+    open_as(&clients[1], "kgo", "v1.22.4");
     assert_true(kafka_socket_delegate(&clients[1])); /* the hub never sees its records */
     produce_to(&clients[1], "t");
     open_as(&clients[2], "librdkafka", "2.16.0"); /* it begins to produce during the wait */
@@ -318,9 +347,11 @@ static void only_producers_that_lose_nothing_are_disconnected(void **state)
     p.records = (struct kafka_bytes){batch, (int32_t)door_batch(batch, sizeof batch, -1, 0, 0, 10, 1)};
     kafka_socket_send(&clients[4], KAFKA_API_PRODUCE, 9,
                       &(struct kafka_produce_request){kafka_string(NULL), 0, 1000, &t, 1}); /* acks 0 */
-    open_fetching(&clients[5], "librdkafka", "2.16.0");
-    kafka_socket_open(&clients[6], &d, survivor);
-    strcpy(clients[6].client_id, "kafka-python");
+    open_as(&clients[5], "librdkafka", "2.16.0");                                           /* a consumer */
+    refresh(&clients[5]);
+    kafka_socket_send_fetch(&clients[5], kafka_socket_fetch(0), "t", 0);
+    assert_int_equal(kafka_socket_fetched(&clients[5], NULL), 0);
+    open_as(&clients[6], "librdkafka", "2.16.0");
     kafka_socket_send_record(&clients[6], "other", led_by_survivor(&other), 10);
     assert_int_equal(kafka_socket_produced(&clients[6], NULL), 0);
 
@@ -329,7 +360,7 @@ static void only_producers_that_lose_nothing_are_disconnected(void **state)
     for (size_t i = 0; i < r->n_producers; i++) {
         assert_int_equal(r->producers[i]->stays_connected, i < 2);
     }
-    assert_string_equal(r->producers[3]->software, "apache-kafka-java");
+    assert_string_equal(r->producers[2]->software, "apache-kafka-java");
     message_free(r);
     door_run(&d, NOTICE_MS);
     produce_to(&clients[2], "t");
@@ -356,8 +387,7 @@ static void a_producer_that_must_stay_on_a_thread_does_not_stop_the_hold(void **
     uint8_t batch[256];
 
     open_cluster(false);
-    kafka_socket_open(k, &d, survivor);
-    strcpy(k->client_id, "sarama");
+    open_as(k, "librdkafka", "2.16.0");
     assert_true(kafka_socket_delegate(k));
     for (int i = 0; i < 100; i++) {
         p.records = (struct kafka_bytes){batch, (int32_t)door_batch(batch, sizeof batch, -1, 0, 0, 10, 1)};
@@ -374,21 +404,194 @@ static void a_producer_that_must_stay_on_a_thread_does_not_stop_the_hold(void **
     assert_false(k->conn->ended);
 }
 
-/* It ignores the first disconnect if its metadata is less than 5 s old. */
-static void franz_go_is_disconnected_twice(void **state)
+/* It ignores a disconnect if its metadata is less than 5 s old. */
+static void franz_go_is_disconnected_when_its_metadata_is_old_enough(void **state)
 {
     open_cluster(false);
     open_as(k, "kgo", "v1.22.4");
+    refresh(k);
     produce_to(k, "t");
     message_free(add_held_partitions());
-    assert_true(door_until_ended(k->conn, 3000));
-    open_as(k, "kgo", "v1.22.4");
-    produce_to(k, "t");
     assert_false(door_until_ended(k->conn, 4000));
     assert_true(door_until_ended(k->conn, 4000));
     open_as(k, "kgo", "v1.22.4");
     produce_to(k, "t");
     assert_false(door_until_ended(k->conn, 20000));
+}
+
+static void readers_and_idle_producers_are_disconnected_too(void **state)
+{
+    open_cluster(false);
+    open_as(&clients[0], "kgo", "v1.22.4");
+    kafka_socket_send_fetch(&clients[0], kafka_socket_fetch(0), "t", 0);
+    assert_int_equal(kafka_socket_fetched(&clients[0], NULL), 0);
+    open_as(&clients[1], "librdkafka", "2.16.0");
+    refresh(&clients[1]);
+    message_free(add_held_partitions());
+    assert_true(door_until_ended(clients[0].conn, NOTICE_MS));
+    assert_true(door_until_ended(clients[1].conn, NOTICE_MS));
+}
+
+/* ---- what a hold without groups waits for ---- */
+
+static const struct service *survivor_service(void)
+{
+    return node_service(d.nodes[survivor - 1].node);
+}
+
+static bool is_held_after(uint64_t ms)
+{
+    door_run(&d, ms);
+    return metadata_fsm_topic(service_metadata(survivor_service()), &topic)->hold != NULL;
+}
+
+static void expect_wait_for(const char *text)
+{
+    const struct service *s = survivor_service();
+    Cairn__Native__HoldStatus *status = service_describe_hold(s, NULL, metadata_fsm_topic(service_metadata(s), &topic));
+
+    assert_non_null(strstr(status->waits_for, text));
+    message_free(status);
+}
+
+/* Writes to partition 0 a key that all hashes put there with 3 partitions, and into @partition with 6. */
+static void produce_key(struct kafka_socket *client, uint32_t partition, int64_t time_ms)
+{
+    struct record_batch_stamp stamp = RECORD_BATCH_PLAIN;
+    struct record_builder b;
+    uint8_t memory[256];
+    uint8_t *batch;
+    size_t size;
+    uint32_t key = 0;
+
+    for (uint8_t hash = 0; hash < (uint8_t)ONCE_PARTITIONERS;) {
+        if (once_partitioner_hash(hash, (const uint8_t *)&key, sizeof key) % 6 == partition) {
+            hash++;
+        } else {
+            key++;
+            hash = 0;
+        }
+    }
+    record_builder_init(&b, memory, sizeof memory);
+    assert_int_equal(record_builder_append(&b, &key, sizeof key, "v", 1, NULL, 0, time_ms), 0);
+    assert_int_equal(record_builder_finish(&b, &stamp, NULL, &batch, &size), 0);
+    kafka_socket_send_batch(client, "t", 0, batch, size);
+    assert_int_equal(kafka_socket_produced(client, NULL), 0);
+}
+
+static void the_wait_ends_when_the_producer_has_the_new_count(void **state)
+{
+    open_cluster(false);
+    open_with_id(k, "apache-kafka-java", "4.4.0", "till");
+    produce_to(k, "t");
+    message_free(add_held_partitions());
+    assert_true(door_until_ended(k->conn, NOTICE_MS));
+    open_with_id(&clients[1], "apache-kafka-java", "4.4.0", "another");
+    refresh(&clients[1]);
+    assert_true(is_held_after(HOLD_WAIT_MS / 2));
+    expect_wait_for("such as \"till\"");
+
+    open_with_id(k, "apache-kafka-java", "4.4.0", "till");
+    refresh(k);
+    for (int i = 0; i < 6; i++) {
+        produce_key(k, 0, service_wall_ms(survivor_service()));
+        door_run(&d, 1000);
+    }
+    assert_false(is_held_after(500));
+}
+
+static void a_producer_that_has_ended_is_not_awaited(void **state)
+{
+    open_cluster(false);
+    open_as(k, "librdkafka", "2.16.0");
+    produce_to(k, "t");
+    kafka_socket_close(k);
+    door_run(&d, 100);
+    message_free(add_held_partitions());
+    assert_false(is_held_after(NOTICE_MS));
+}
+
+/* It closes idle connections, and keeps its count. */
+static void each_idle_franz_go_is_awaited(void **state)
+{
+    open_cluster(false);
+    for (int i = 0; i < 2; i++) {
+        open_with_id(k, "kgo", "v1.22.4", "kgo");
+        produce_to(k, "t");
+        kafka_socket_close(k);
+    }
+    door_run(&d, 120000);
+    message_free(add_held_partitions());
+    for (int i = 0; i < 2; i++) {
+        assert_true(is_held_after(2 * (uint64_t)NOTICE_MS));
+        open_with_id(k, "kgo", "v1.22.4", "kgo");
+        refresh(k);
+        refresh(k);
+    }
+    assert_false(is_held_after(NOTICE_MS));
+}
+
+static void sarama_stays_connected_and_is_awaited(void **state)
+{
+    open_cluster(false);
+    open_as(&clients[0], "sarama", "v1.50.0");
+    kafka_socket_open(&clients[1], &d, survivor);
+    strcpy(clients[1].client_id, "sarama");
+    produce_to(&clients[0], "t");
+    produce_to(&clients[1], "t");
+    message_free(add_held_partitions());
+    assert_true(is_held_after(HOLD_WAIT_MS));
+    assert_false(is_held_after(2 * (uint64_t)NOTICE_MS));
+    assert_false(clients[0].conn->ended);
+    assert_false(clients[1].conn->ended);
+}
+
+static void moved_keys_outlast_the_wait(void **state)
+{
+    open_cluster(false);
+    message_free(add_held_partitions());
+    door_run(&d, 3000); /* the ends may be noted by now */
+    open_with_id(k, "librdkafka", "2.16.0", "backfill");
+    assert_true(kafka_socket_delegate(k));
+    for (uint64_t ms = 0; ms < 2 * (uint64_t)HOLD_WAIT_MS; ms += 500) {
+        produce_key(k, 3, service_wall_ms(survivor_service()));
+        assert_true(is_held_after(500));
+    }
+    expect_wait_for("producer \"backfill\" to finish");
+    assert_false(is_held_after(NOTICE_MS));
+}
+
+/* Moved keys may be behind them. */
+static void a_backlog_of_keys_that_stay_is_awaited(void **state)
+{
+    open_cluster(false);
+    int64_t queued_ms = service_wall_ms(survivor_service());
+    message_free(add_held_partitions());
+    door_run(&d, 3000);
+    open_as(k, "librdkafka", "2.16.0");
+    for (int i = 0; i < 40; i++) {
+        produce_key(k, 0, queued_ms);
+        assert_true(is_held_after(500));
+    }
+    for (int i = 0; i < 14; i++) {
+        produce_key(k, 0, queued_ms - 3600000); /* the time of an event says nothing */
+        door_run(&d, 500);
+    }
+    assert_false(is_held_after(0));
+}
+
+static void a_node_that_fails_with_its_list_leaves_only_the_wait(void **state)
+{
+    open_cluster(false);
+    open_as(k, "kgo", "v1.22.4");
+    produce_to(k, "t");
+    message_free(add_held_partitions());
+    assert_true(is_held_after(NOTICE_MS));
+    sim_node_kill_without_resets(d.nodes[survivor - 1].machine);
+    door_run(&d, 3 * (uint64_t)NOTICE_MS);
+    door_start(&d, survivor);
+    assert_true(is_held_after(3 * (uint64_t)NOTICE_MS));
+    assert_false(is_held_after(HOLD_WAIT_MS));
 }
 
 int main(void)
@@ -404,7 +607,15 @@ int main(void)
         TEST(a_flapping_node_closes_connections_less_and_less_often),
         TEST(only_producers_that_lose_nothing_are_disconnected),
         TEST(a_producer_that_must_stay_on_a_thread_does_not_stop_the_hold),
-        TEST(franz_go_is_disconnected_twice),
+        TEST(franz_go_is_disconnected_when_its_metadata_is_old_enough),
+        TEST(readers_and_idle_producers_are_disconnected_too),
+        TEST(the_wait_ends_when_the_producer_has_the_new_count),
+        TEST(a_producer_that_has_ended_is_not_awaited),
+        TEST(each_idle_franz_go_is_awaited),
+        TEST(sarama_stays_connected_and_is_awaited),
+        TEST(moved_keys_outlast_the_wait),
+        TEST(a_backlog_of_keys_that_stay_is_awaited),
+        TEST(a_node_that_fails_with_its_list_leaves_only_the_wait),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -150,9 +150,23 @@ static void expect_described(unsigned node, const char *waits_for)
     message_free(r);
 }
 
+/* It never asks for the new count, so a hold takes its whole wait. */
+static void connect_idle_producer(void)
+{
+    struct door_conn *c = door_connect(&d, door_leader(&d, &topic, 0));
+    Cairn__Native__MetadataRequest m = CAIRN__NATIVE__METADATA_REQUEST__INIT;
+
+    m.topics = &(char *){TEXT("t")};
+    m.n_topics = 1;
+    m.written_topics = m.topics;
+    m.n_written_topics = 1;
+    assert_int_equal(access_call(c, CALL_METADATA, &m.base), 0);
+}
+
 /* The group "g" has 3 of 10 records left, and the new partition 1 has 5. */
 static void begin_hold(void)
 {
+    connect_idle_producer();
     write_records(&topic, 0, 10);
     commit("g", 0, 7);
     add(2, "g");
@@ -172,14 +186,22 @@ static void the_hold_ends_when_the_group_has_what_came_during_the_wait(void **st
     for (unsigned id = 1; id <= d.n; id++) {
         expect_described(id, "group \"g\" to finish 2 records");
     }
-    write_records(&topic, 0, 50); /* these came too late to count */
+    write_records(&topic, 0, 50); /* some of these keys have moved */
+    assert_true(is_held_later());
+    expect_described(1, "group \"g\" to finish 52 records");
 
-    struct door_conn *c = door_connect(&d, door_leader(&d, &topic, 1));
+    struct door_conn *c = door_connect(&d, door_leader(&d, &topic, 0));
+    uint8_t keyless[256];
+    size_t size = door_batch(keyless, sizeof keyless, -1, 0, 0, 10, 1);
+    assert_int_equal(door_wait_produce(c, door_send_produce(c, &topic, 0, keyless, size, 10000), 2000, NULL), 0);
+    door_run(&d, 2000); /* that one came too late to count */
+
+    c = door_connect(&d, door_leader(&d, &topic, 1));
     uint32_t poll =
         door_send_fetch(c, &topic, &(struct door_fetch){.partition = 1, .max_wait_ms = 25000, .min_bytes = 1});
     int64_t end;
     size_t bytes;
-    commit("g", 0, 12);
+    commit("g", 0, 62);
     assert_int_equal(door_wait_fetch(c, poll, 2000, &bytes, &end), 0);
     assert_true(bytes > 0);
     assert_false(is_held_later());
@@ -216,7 +238,7 @@ static void impossible_additions_are_refused(void **state)
     assert_int_equal(call_at(1, CALL_CREATE_PARTITIONS, &plain), 0);
 }
 
-static void the_default_groups_are_the_readers_with_members(void **state)
+static void the_default_groups_are_all_readers(void **state)
 {
     Cairn__Native__AddHeldPartitionsRequest *m = addition(2, NULL);
     struct uuid other;
@@ -224,6 +246,7 @@ static void the_default_groups_are_the_readers_with_members(void **state)
     assert_int_equal(door_create_topic(&d, "other", 1, 3, &other), 0);
     write_records(&topic, 0, 10);
     commit("stopped", 0, 4);
+    commit("running", 0, 10);
     join("running", "t", false);
     join("sharing", "t", true);
     join("elsewhere", "other", false);
@@ -233,14 +256,53 @@ static void the_default_groups_are_the_readers_with_members(void **state)
     assert_int_equal(r->n_groups, 3);
     assert_string_equal(r->groups[2]->group, "stopped");
     assert_int_equal(r->groups[2]->lag, 6);
-    assert_false(r->groups[2]->awaited);
+    assert_true(r->groups[2]->awaited);
     message_free(r);
     assert_int_equal(known_topic()->n_partitions, 1);
 
     add(2, NULL);
-    assert_int_equal(known_topic()->hold->n_groups, 2);
+    assert_int_equal(known_topic()->hold->n_groups, 3);
     assert_string_equal(known_topic()->hold->groups[0], "running");
     assert_string_equal(known_topic()->hold->groups[1], "sharing");
+    assert_string_equal(known_topic()->hold->groups[2], "stopped");
+}
+
+static void a_group_without_commits_must_be_named_or_excluded(void **state)
+{
+    write_records(&topic, 0, 10);
+    commit("billing", 0, 10);
+    join("dashboard", "t", false);
+    expect_refusal(addition(2, NULL), ERR_REFUSED, "\"dashboard\" has not committed");
+
+    Cairn__Native__AddHeldPartitionsRequest *m = addition(2, "dashboard");
+    m->validate_only = true;
+    assert_int_equal(call_at(1, CALL_ADD_HELD_PARTITIONS, m), 0);
+
+    m = addition(2, NULL);
+    m->excluded_groups = &(char *){TEXT("dashbord")};
+    m->n_excluded_groups = 1;
+    expect_refusal(m, ERR_GROUP_NOT_FOUND, "\"dashbord\"");
+    m->excluded_groups[0] = TEXT("dashboard");
+    assert_int_equal(call_at(1, CALL_ADD_HELD_PARTITIONS, m), 0);
+    assert_false(is_held_later());
+}
+
+static void without_a_hold_a_compacted_topic_with_records_does_not_grow(void **state)
+{
+    Cairn__Native__CreatePartitionsRequest plain = CAIRN__NATIVE__CREATE_PARTITIONS_REQUEST__INIT;
+
+    plain.name = TEXT("t");
+    plain.partitions = 2;
+    set_topic_config("t", "cleanup.policy", "compact");
+    assert_int_equal(call_at(1, CALL_CREATE_PARTITIONS, &plain), 0);
+    set_topic_config("t", "cleanup.policy", "delete");
+    write_records(&topic, 1, 1);
+    set_topic_config("t", "cleanup.policy", "compact");
+    assert_int_equal(call_at(1, CALL_CREATE_PARTITIONS, &plain), ERR_INVALID_PARTITIONS);
+    plain.partitions = 3;
+    assert_int_equal(call_at(1, CALL_CREATE_PARTITIONS, &plain), ERR_REFUSED);
+    plain.give_up_order = true;
+    assert_int_equal(call_at(1, CALL_CREATE_PARTITIONS, &plain), 0);
 }
 
 /* More share groups on one node than a request for their lag looks up. */
@@ -513,7 +575,9 @@ int main(void)
     const struct CMUnitTest tests[] = {
         TEST(the_hold_ends_when_the_group_has_what_came_during_the_wait),
         TEST(impossible_additions_are_refused),
-        TEST(the_default_groups_are_the_readers_with_members),
+        TEST(the_default_groups_are_all_readers),
+        TEST(a_group_without_commits_must_be_named_or_excluded),
+        TEST(without_a_hold_a_compacted_topic_with_records_does_not_grow),
         TEST(all_of_many_share_groups_are_awaited),
         TEST(a_share_group_without_members_is_found_by_its_queue),
         TEST(readers_are_unknown_while_a_partition_has_no_leader),

@@ -29,6 +29,7 @@ static void add_partitions(uint32_t total)
 
     m.name = TEXT("t");
     m.partitions = total;
+    m.give_up_order = true;
     assert_int_equal(access_call(admin, CALL_CREATE_PARTITIONS, &m.base), 0);
 }
 
