@@ -68,10 +68,10 @@ class Disk:
             os.unlink(self.filler)
 
     def flip_bit(self, rng):
-        """Flips a bit in the older half of a written log file. Not in the newest writes: damage there cannot be told from
+        """Flips a bit in the older half of a log file or pack. Not in the newest writes: damage there cannot be told from
         a torn write, which was never acknowledged. Returns a text that says where, or None."""
         logs = [os.path.join(root, name) for root, _, names in os.walk(self.path) for name in names
-                if name.startswith("wal-")]
+                if name.startswith(("wal-", "pack-"))]
         for path in rng.sample(logs, len(logs)):
             with open(path, "r+b") as f:
                 written = [at for at in range(0, os.fstat(f.fileno()).st_size, PAGE) if f.read(PAGE) != ZEROS]

@@ -297,6 +297,7 @@ static void fill_params(struct program *p)
         .cluster.log_tuning.open_files_max = n->descriptors_max / DESCRIPTORS_LOG_SHARE / c->shards,
         .cluster.log_tuning.direct = c->log_direct,
         .cluster.log_tuning.first_read_bytes = c->machine.memory_bytes / 4 / c->shards,
+        .cluster.log_tuning.plain_runs = !c->log_compression,
         .cluster.log_tuning.sort_after_ms = c->log_sort_after_ms,
         .cluster.cache_max_bytes = c->cache_bytes,
         .cluster.bucket_cache_bytes = c->bucket_cache_bytes,

@@ -20,6 +20,8 @@ add_test(NAME test_results COMMAND Python3::Interpreter -B ${CMAKE_CURRENT_SOURC
 set_tests_properties(test_results PROPERTIES LABELS "unit;heavy" TIMEOUT 300)
 add_test(NAME test_stages COMMAND Python3::Interpreter -B ${CMAKE_CURRENT_SOURCE_DIR}/test_stages.py)
 cairn_label(unit test_stages)
+add_test(NAME test_stored COMMAND Python3::Interpreter -B ${CMAKE_CURRENT_SOURCE_DIR}/test_stored.py)
+cairn_label(unit test_stored)
 add_test(NAME test_affected COMMAND Python3::Interpreter -B ${CMAKE_CURRENT_SOURCE_DIR}/test_affected.py)
 cairn_label("unit;heavy" test_affected)
 

@@ -5,6 +5,7 @@
 
 #include "node/cluster/cluster_internal.h"
 #include "node/cluster/log_dirs.h"
+#include "node/fsm/cluster_features.h"
 #include "node/shard/log_space.h"
 #include "proto/base/mutant.h"
 
@@ -87,7 +88,9 @@ static void update_directory(struct cluster *c, uint32_t first)
 {
     struct wal_budget *budget = log_space_budget(shards_at(c->shards, first));
     uint64_t old_bytes = budget->max_bytes;
-    uint64_t needed_bytes = (budget->live_bytes / WAL_LEVEL_SHORT * 100) + budget->kept_bytes +
+    uint64_t used_bytes = budget->used_bytes;
+    uint64_t live_bytes = used_bytes - MIN(used_bytes, budget->dead_bytes);
+    uint64_t needed_bytes = (live_bytes / WAL_LEVEL_TIER * 100) + budget->kept_bytes +
                             (budget->n_logs * c->log_limits.reserve_bytes);
     uint64_t bytes = MAX(budget->n_logs * log_limits_bytes(&c->log_limits, first), MIN(old_bytes, needed_bytes));
     char quoted[2 * ENV_PATH_MAX];
@@ -107,8 +110,12 @@ void log_limits_tick(struct cluster *c)
     bool has_grown = false;
 
     for (uint32_t i = 0; i < l->n; i++) {
-        uint64_t bytes = log_space_budget(shards_at(c->shards, i))->disk_bytes;
+        struct wal_budget *budget = log_space_budget(shards_at(c->shards, i));
+        uint64_t bytes = budget->disk_bytes;
 
+        if (!budget->allows_packs && metadata_fsm_version(cluster_metadata(c)) >= SAFE_DEFAULTS_VERSION) {
+            budget->allows_packs = true;
+        }
         if (bytes > l->logs[i].fs.size_bytes && !MUTANT(LIMIT_IGNORES_ENLARGED_DISK)) {
             l->logs[i].fs.size_bytes = bytes;
             has_grown = true;

@@ -136,7 +136,7 @@ int metadata_open(struct cluster *c, char *errmsg)
                                   .replica = c->id.metadata_replica,
                                   .ops = &metadata_ops,
                                   .data = c,
-                                  .reserve_share = WAL_SHARE_METADATA,
+                                  .wal_writer = WAL_FOR_METADATA,
                                   .wakeful = true};
     struct core_config founders;
     const char *how;

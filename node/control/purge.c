@@ -103,8 +103,7 @@ static void measure(struct shard *shard, struct shard_op *op)
     struct wal_space space;
 
     wal_space(shard_wal(shard), &space);
-    p->needs_space = space.used_bytes - space.dead_bytes >= space.limit_bytes / 100 * WAL_LEVEL_PURGE_LIVE ||
-                     space.used_bytes >= space.limit_bytes / 100 * WAL_LEVEL_PURGE_USED;
+    p->needs_space = wal_live_bytes(&space) >= wal_level_bytes(&space, WAL_LEVEL_WARN - WAL_LEVEL_MARGIN);
     shard_op_complete(op);
 }
 

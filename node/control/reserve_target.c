@@ -30,10 +30,8 @@ struct reservation {
 struct disk_fill {
     uint64_t limit_bytes;
     uint64_t kept_bytes; /* by which compaction has lowered the limit */
-    uint64_t used_bytes;
-    uint64_t required_bytes; /* those of them that are not freed when space is short */
+    uint64_t required_bytes; /* that are not freed when space is short */
     uint64_t reserved_bytes; /* still to arrive */
-    bool is_cleaner_behind;
 };
 
 struct reserve_measurement {
@@ -43,8 +41,6 @@ struct reserve_measurement {
     /* of the shard that is being measured */
     uint32_t shard;
     struct wal_space space;
-    uint64_t freeable_bytes;
-    bool is_cleaner_behind;
     struct replica_size *sizes;
     uint32_t n_sizes;
 };
@@ -86,28 +82,15 @@ static void respond(struct control *c, uint32_t leader, uint64_t id, bool grante
 
 /* ---- deciding ---------------------------------------------------------------------------------------------------- */
 
-/* Dead bytes count as room, but copies can arrive faster than the cleaner frees them, as on a node that returns after
- * its replicas were moved away. So copies that need that room go one at a time, and only while the cleaner keeps up. */
-static bool waits_for_cleaner(const struct reservation *r, const struct disk_fill *disk)
-{
-    uint64_t peak_bytes = disk->used_bytes + disk->reserved_bytes + r->copy.bytes;
-
-    if (r->copy.max_percent == 100 || peak_bytes <= disk->limit_bytes / 100 * r->copy.max_percent ||
-        MUTANT(COPIES_OUTRUN_CLEANER) || MUTANT(ROOM_PROMISED_TWICE)) {
-        return false;
-    }
-    return disk->reserved_bytes > 0 || disk->is_cleaner_behind;
-}
-
-/* A copy that is refused only because of reservations or dead bytes is tried again: reservations count partly copied
- * extracts twice, and their moves may be cancelled. */
+/* This plans the live data. Each write of a copy still needs free space, and waits for the cleaner (raft/group/space.c).
+ * A copy that is refused only because of reservations is tried again: they count partly copied extracts twice, and their
+ * moves may be cancelled. */
 static void decide(struct control *c, struct reservation *r, struct disk_fill *disk)
 {
     uint64_t max_bytes = copy_max_bytes(disk->limit_bytes, disk->kept_bytes, r->copy.spare_bytes, r->copy.max_percent);
     uint64_t bytes = disk->required_bytes + r->copy.bytes;
 
     r->is_granted = bytes + disk->reserved_bytes <= max_bytes || (bytes <= max_bytes && MUTANT(ROOM_PROMISED_TWICE));
-    r->is_granted &= !waits_for_cleaner(r, disk);
     respond(c, r->leader, r->request_id, r->is_granted, bytes - MIN(bytes, max_bytes));
     if (r->is_granted) {
         disk->reserved_bytes += r->copy.bytes;
@@ -140,8 +123,6 @@ static void measure_run(struct shard *shard, struct shard_op *op)
     struct reserve_measurement *m = container_of(op, struct reserve_measurement, op);
 
     wal_space(shard_wal(shard), &m->space);
-    m->freeable_bytes = wal_freeable_bytes(shard_wal(shard));
-    m->is_cleaner_behind = wal_cleaner_is_behind(shard_wal(shard));
     m->sizes = replica_sizes(shard, &m->n_sizes);
     shard_op_complete(op);
 }
@@ -151,6 +132,7 @@ static void measure_done(struct shard_op *op)
     struct reserve_measurement *m = container_of(op, struct reserve_measurement, op);
     struct control *c = m->control;
     struct disk_fill *disk = &m->disks[disk_of(c, m->shard)];
+    uint64_t freeable_bytes = m->space.own_dead_bytes;
 
     assert(c->reserve.measurement == m);
     for (uint32_t i = 0; i < m->n_sizes; i++) {
@@ -158,15 +140,13 @@ static void measure_done(struct shard_op *op)
         if (r != NULL) {
             r->arrived_bytes = (uint64_t)m->sizes[i].required_bytes;
         }
-        m->freeable_bytes += (uint64_t)(m->sizes[i].disk_bytes - m->sizes[i].required_bytes);
+        freeable_bytes += (uint64_t)(m->sizes[i].disk_bytes - m->sizes[i].required_bytes);
     }
     free(m->sizes);
     m->sizes = NULL;
     disk->limit_bytes = m->space.limit_bytes;
     disk->kept_bytes = m->space.kept_bytes;
-    disk->is_cleaner_behind |= m->is_cleaner_behind;
-    disk->used_bytes += m->space.own_bytes;
-    disk->required_bytes += m->space.own_bytes - MIN(m->space.own_bytes, m->freeable_bytes);
+    disk->required_bytes += m->space.own_bytes - MIN(m->space.own_bytes, freeable_bytes);
     m->shard++;
     if (m->shard < shards_count(c->shards) && !c->closing) {
         shards_submit_to(c->shards, m->shard, &m->op);

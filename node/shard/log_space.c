@@ -5,23 +5,10 @@
 #include <sys/param.h>
 
 #include "node/shard/shard_internal.h"
+#include "proto/base/mutant.h"
 #include "raft/wal/wal.h"
-#include "raft/wal/wal_purge.h"
 
 #define MIB(bytes) ((bytes) >> 20)
-
-/* A log that its cleaner is about to bring below the limit does not become full. Its producers wait instead. */
-static enum log_space_state state_of(const struct shard *shard, const struct wal_space *space)
-{
-    enum log_space_state before = shard->log_space;
-    uint64_t percent = space->limit_bytes == 0 ? 100 : space->used_bytes * 100 / space->limit_bytes;
-    if (before == LOG_SPACE_FULL ? percent >= WAL_LEVEL_AGAIN
-                                 : space->used_bytes > space->limit_bytes && !wal_cleaner_is_behind(shard->wal)) {
-        return LOG_SPACE_FULL;
-    }
-    return percent >= (before == LOG_SPACE_ENOUGH ? WAL_LEVEL_WARN : WAL_LEVEL_CALM) ? LOG_SPACE_LOW
-                                                                                                   : LOG_SPACE_ENOUGH;
-}
 
 /* ---- reports ----------------------------------------------------------------------------------------------------- */
 
@@ -54,19 +41,13 @@ void shard_stats_divide_limits(struct shard_stats *const *stats, uint32_t n)
 
 /* ---- how fast it grows ------------------------------------------------------------------------------------------- */
 
-/* The cleaner frees the other bytes when their space is needed. */
-static uint64_t live_bytes(const struct wal_space *space)
-{
-    return space->used_bytes - space->dead_bytes;
-}
-
 static void take_sample(struct shard *shard, const struct wal_space *space)
 {
     struct log_growth *g = &shard->log_growth;
     uint64_t now_ms = env_now_ms(shard->env);
     if (g->n == 0 || now_ms - g->time_ms[(g->n - 1) % LOG_GROWTH_SAMPLES] >= LOG_GROWTH_STEP_MS) {
         g->time_ms[g->n % LOG_GROWTH_SAMPLES] = now_ms;
-        g->bytes[g->n % LOG_GROWTH_SAMPLES] = live_bytes(space);
+        g->bytes[g->n % LOG_GROWTH_SAMPLES] = wal_live_bytes(space);
         g->n++;
     }
 }
@@ -88,10 +69,10 @@ uint64_t log_space_full_in_s(const struct shard *shard, const struct wal_space *
     uint32_t first = g->n > LOG_GROWTH_SAMPLES ? g->n - LOG_GROWTH_SAMPLES : 0;
     uint64_t first_ms = g->time_ms[first % LOG_GROWTH_SAMPLES];
     uint64_t past_ms = env_now_ms(shard->env) - first_ms;
-    uint64_t live = live_bytes(space);
+    uint64_t live = wal_live_bytes(space);
     double seconds;
 
-    if (space->used_bytes >= space->limit_bytes) {
+    if (live >= space->limit_bytes) {
         return 0;
     }
     /* Under retention or compaction a log levels off, and then only moves up and down. So it counts as growing only if
@@ -122,15 +103,58 @@ void log_space_tell(struct shard *shard)
     }
 }
 
-/* Dead bytes do not make it short: the cleaner frees them. */
+/* The one decision about new records: it stops them, and lets them go on. A batch that is large beside the limit could
+ * wait for ever, so its rest comes from the reserve. Errors: ERR_BUSY it waits; ERR_NO_SPACE. */
+static int admit(struct shard *shard, uint64_t bytes)
+{
+    struct log_wait *w = &shard->log_wait;
+    struct wal_space space;
+
+    bytes = MAX(bytes, w->bytes);
+    if ((int64_t)bytes <= wal_room_bytes(shard->wal, WAL_FOR_RECORDS)) {
+        w->bytes = 0;
+        w->since_ms = 0;
+        return 0;
+    }
+    wal_space(shard->wal, &space);
+    bytes = MIN(bytes, wal_level_bytes(&space, WAL_LEVEL_MARGIN));
+
+    int rv = wal_room(shard->wal, WAL_FOR_RECORDS, bytes);
+    uint64_t now_ms = env_now_ms(shard->env);
+
+    if (rv != ERR_BUSY) {
+        w->since_ms = 0;
+    } else if (w->since_ms == 0) {
+        w->since_ms = now_ms;
+    } else if (now_ms >= w->since_ms + LOG_WAIT_MAX_MS && !MUTANT(PRODUCERS_WAIT_FOR_EVER)) {
+        rv = ERR_NO_SPACE;
+    }
+    w->bytes = rv == 0 ? 0 : bytes;
+    w->full_ms = rv == ERR_NO_SPACE ? now_ms : w->full_ms;
+    return rv;
+}
+
+static enum log_space_state state_of(struct shard *shard, const struct wal_space *space)
+{
+    uint64_t live = wal_live_bytes(space);
+    bool stays_full = shard->log_space == LOG_SPACE_FULL && live >= wal_level_bytes(space, 100 - WAL_LEVEL_MARGIN) &&
+                      env_now_ms(shard->env) < shard->log_wait.full_ms + LOG_FULL_LEAST_MS;
+
+    if (admit(shard, 0) == ERR_NO_SPACE || stays_full) {
+        return LOG_SPACE_FULL;
+    }
+    unsigned level = shard->log_space == LOG_SPACE_ENOUGH ? WAL_LEVEL_WARN : WAL_LEVEL_WARN - WAL_LEVEL_MARGIN;
+
+    return live >= wal_level_bytes(space, level) ? LOG_SPACE_LOW : LOG_SPACE_ENOUGH;
+}
+
+/* Leaders keep their uncommitted bytes few if a follower's room may soon run out, also if that is only for a moment. */
 static enum group_space space_for_groups(const struct wal_space *space, enum log_space_state state)
 {
-    if (state != LOG_SPACE_ENOUGH) {
+    if (state != LOG_SPACE_ENOUGH || space->used_bytes >= wal_level_bytes(space, WAL_LEVEL_FILL)) {
         return GROUP_SPACE_NEARLY_FULL;
     }
-    return live_bytes(space) >= space->limit_bytes / 100 * WAL_LEVEL_SHORT
-               ? GROUP_SPACE_SHORT
-               : GROUP_SPACE_ENOUGH;
+    return wal_live_bytes(space) >= wal_level_bytes(space, WAL_LEVEL_TIER) ? GROUP_SPACE_SHORT : GROUP_SPACE_ENOUGH;
 }
 
 void log_space_turn(struct shard *shard)
@@ -147,7 +171,7 @@ void log_space_turn(struct shard *shard)
     struct wal_space space;
     wal_space(shard->wal, &space);
     take_sample(shard, &space);
-    uint64_t live_percent = live_bytes(&space) * 100 / MAX(space.limit_bytes, 1);
+    uint64_t live_percent = wal_live_bytes(&space) * 100 / MAX(space.limit_bytes, 1);
     atomic_store_explicit(&shard->live_percent, (uint32_t)MIN(live_percent, 100), memory_order_relaxed);
     enum log_space_state state = state_of(shard, &space);
     group_host_space(shard->host, space_for_groups(&space, state));
@@ -155,27 +179,38 @@ void log_space_turn(struct shard *shard)
         return;
     }
     shard->log_space = state;
-    wal_set_full(shard->wal, state == LOG_SPACE_FULL);
     log_space_tell(shard);
     log_event(shard->env->logger, lines[state].level, lines[state].event,
               "shard=%" PRIu32 " used_bytes=%" PRIu64 " limit_bytes=%" PRIu64 " limited_by=%s hint=%s", shard->id,
               space.used_bytes, space.limit_bytes, space.by_disk ? "disk" : "log.max.bytes", lines[state].hint);
 }
 
-bool log_space_awaits_cleaner(const struct shard *shard)
+bool log_space_awaits_cleaner(struct shard *shard, uint32_t bytes)
 {
-    return shard->log_space != LOG_SPACE_ENOUGH && wal_cleaner_is_behind(shard->wal) &&
-           (shard->log_space != LOG_SPACE_FULL || wal_accepts(shard->wal) == 0);
+    return admit(shard, bytes) == ERR_BUSY;
 }
 
-int log_space_accepts(struct shard *shard, char *text)
+bool log_space_refuses(struct shard *shard)
+{
+    return admit(shard, 0) == ERR_NO_SPACE;
+}
+
+int log_space_reserve(struct shard *shard, uint32_t bytes, char *text)
 {
     struct wal_space space;
-    if (wal_accepts(shard->wal) == 0) {
+
+    if (admit(shard, bytes) == 0) {
+        wal_take_room(shard->wal, bytes);
         return 0;
     }
     shard->stats.refused_full++;
     wal_space(shard->wal, &space);
+    if (shard->log_wait.since_ms != 0) {
+        snprintf(text, ERRMSG_SIZE,
+                 "the log of node %" PRIu32 " is full, and its cleaner frees space too slowly: see cairn cluster check",
+                 shard->set->node);
+        return ERR_NO_SPACE;
+    }
     const char *until = shard->directory->is_auto
                             ? "old ones are deleted; enlarge its volume, shorten retention or delete topics"
                             : "old ones are deleted; shorten retention, delete topics or raise log.max.bytes";
@@ -193,14 +228,14 @@ bool log_space_is_below(const struct shard *shard, enum wal_level level)
     struct wal_space space;
 
     wal_space(shard->wal, &space);
-    return space.used_bytes < space.limit_bytes / 100 * level;
+    return wal_live_bytes(&space) < wal_level_bytes(&space, level);
 }
 
 /* While the bucket is down, tiered topics fill the log up to the warning. That must not stop other topics (I10). */
 bool log_space_accepts_copies(const struct shard *shard)
 {
-    if (shard->log_space != LOG_SPACE_LOW || shard->directory->tiered_replicas == 0) {
-        return shard->log_space == LOG_SPACE_ENOUGH;
-    }
-    return log_space_is_below(shard, WAL_LEVEL_COPY);
+    bool is_low = shard->log_space == LOG_SPACE_LOW && shard->directory->tiered_replicas > 0;
+    bool is_below = shard->log_space == LOG_SPACE_ENOUGH || (is_low && log_space_is_below(shard, WAL_LEVEL_HIGH));
+
+    return is_below && wal_room(shard->wal, WAL_FOR_BULK, 0) == 0;
 }

@@ -8,11 +8,10 @@
 
 #include "node/shard/shard.h"
 #include "proto/base/err.h"
+#include "raft/wal/wal_account.h"
 #include "raft/wal/wal_budget.h"
-#include "raft/wal/wal_shares.h"
 
 struct shard;
-struct wal_space;
 
 enum log_space_state { LOG_SPACE_ENOUGH, LOG_SPACE_LOW, LOG_SPACE_FULL };
 
@@ -27,6 +26,18 @@ struct log_growth {
     uint64_t time_ms[LOG_GROWTH_SAMPLES];
     uint64_t bytes[LOG_GROWTH_SAMPLES];
     uint32_t n; /* samples ever taken */
+};
+
+#define LOG_WAIT_MAX_MS 10000    /* a producer waits so long for the cleaner; then it is better off with another leader */
+#define LOG_WAIT_REPORT_MS 60000 /* a wait is reported for so long */
+#define LOG_FULL_LEAST_MS 5000   /* a log that has gained little room counts as full for so long, and leads nothing */
+
+/* New records that did not fit. */
+struct log_wait {
+    uint64_t bytes;    /* of their largest batch; no other is admitted until it fits. 0: there are none */
+    uint64_t since_ms; /* since when they wait for the cleaner; 0: they do not */
+    uint64_t held_ms;  /* when a batch last had to wait; 0: never */
+    uint64_t full_ms;  /* when the last were refused, or would have been */
 };
 
 /* What the shards whose logs are in one directory share. */
@@ -45,11 +56,12 @@ void log_space_tell(struct shard *shard);
 void log_space_turn(struct shard *shard);
 /* In how many seconds the log is full, if its live data goes on growing as it did. At most LOG_FULL_IN_MAX_S. */
 uint64_t log_space_full_in_s(const struct shard *shard, const struct wal_space *space);
-/* 0, or ERR_NO_SPACE with @text (ERRMSG_SIZE): which limit was reached and what to do. Counts refusals. */
-int log_space_accepts(struct shard *shard, char *text) MUST_USE;
-/* Whether new records should wait for the cleaner. A full log refuses them instead. */
-bool log_space_awaits_cleaner(const struct shard *shard);
-bool log_space_is_below(const struct shard *shard, enum wal_level level); /* with the dead bytes */
+/* Whether a new batch of @bytes should wait for the cleaner. A full log refuses it instead. */
+bool log_space_awaits_cleaner(struct shard *shard, uint32_t bytes);
+bool log_space_refuses(struct shard *shard);
+/* Reserve its space. Errors: ERR_NO_SPACE with @text (ERRMSG_SIZE), which says what to do; it counts as a refusal. */
+int log_space_reserve(struct shard *shard, uint32_t bytes, char *text) MUST_USE;
+bool log_space_is_below(const struct shard *shard, enum wal_level level); /* the live data is */
 /* Whether mirrors may append. They leave room for the other topics. */
 bool log_space_accepts_copies(const struct shard *shard);
 

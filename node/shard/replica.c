@@ -221,7 +221,7 @@ static int replica_start(struct shard *shard, struct group_params *params, enum 
         return ERR_NOMEM;
     }
     params->ops = r->kind->reads_log ? &reader_ops : &group_ops;
-    params->reserve_share = r->kind->reserve_share;
+    params->wal_writer = r->kind->wal_writer;
     params->data = r;
     rv = how == FOUND  ? group_found(shard->host, params, &r->group)
          : how == JOIN ? group_join(shard->host, params, &r->group)

@@ -53,7 +53,7 @@ struct replica_leadership {
 struct replica_kind {
     enum replica_kind_id id;
     const struct fsm_kind *fsm; /* applies entries, encodes and restores the state */
-    uint8_t reserve_share;    /* struct group_params */
+    uint8_t wal_writer;    /* struct group_params */
     bool reads_log; /* it reads entries again, and tells with group_trim() which ones it does not need */
     /* A replica with an empty state. NULL: out of memory. */
     struct replica *(*new)(struct shard *shard);

@@ -561,7 +561,9 @@ void shard_stats_run(struct shard *shard, struct shard_op *op)
     stats_op->stats.log_max_by_disk = space.by_disk;
     stats_op->stats.log_dead_bytes = space.own_dead_bytes;
     stats_op->stats.log_full_in_s = log_space_full_in_s(shard, &space);
-    stats_op->stats.log_full = space.used_bytes > space.limit_bytes;
+    stats_op->stats.log_full = log_space_refuses(shard);
+    stats_op->stats.log_holds_producers =
+        shard->log_wait.held_ms != 0 && env_now_ms(shard->env) < shard->log_wait.held_ms + LOG_WAIT_REPORT_MS;
     group_host_each(shard->host, count_group, &stats_op->stats);
     for (struct replica *r = shard->replicas; r != NULL; r = r->hh.next) {
         if (r->kind->count != NULL) {

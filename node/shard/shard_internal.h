@@ -55,6 +55,7 @@ struct shard {
     bool told_full;                 /* the hub knows that this log is full or stands still */
     bool paused; /* for a restore point: no commit of a transaction is proposed, and no queue is served */
     struct log_growth log_growth;
+    struct log_wait log_wait;
     _Atomic uint32_t live_percent; /* for the hub: see struct shard_load */
     struct log_directory *directory;
     struct shard_stats stats;

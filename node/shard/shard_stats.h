@@ -24,6 +24,8 @@ struct shard_stats {
     uint32_t log_full;       /* 1: it is full now */
     uint64_t log_full_in_s;  /* at the rate of the last day; ten years: it does not grow */
     uint64_t log_dead_bytes; /* of log_bytes: they wait for the cleaner */
+    bool log_holds_producers; /* they have had to wait for the cleaner lately, ... */
+    uint64_t cleaner_holds;   /* ... and so often in all */
     struct wal_stats wal;
     uint64_t refused_full; /* record batches */
     uint64_t compactions;  /* passes */
@@ -41,7 +43,7 @@ struct shard_stats {
     uint64_t once_merges;
     uint64_t schedule_delivered; /* records */
     uint64_t schedule_refused;   /* batches, because of schedule.max.pending or memory */
-    uint64_t produces_waited;    /* batches that had to wait because too much was uncommitted */
+    uint64_t produces_waited;    /* batches that had to wait, for any reason */
     uint32_t consumer_groups;    /* groups whose coordinator is here, and that have members or joins under way */
     uint32_t consumer_group_members;
     uint64_t group_rebalances;

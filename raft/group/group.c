@@ -38,7 +38,7 @@ static struct group *group_new(struct group_host *host, const struct group_param
     g->data = params->data;
     g->founding_tries = params->preferred ? FOUNDING_TRIES : 0;
     g->wakeful = params->wakeful;
-    g->reserve_share = params->reserve_share != 0 ? params->reserve_share : WAL_SHARE_REPLICATED;
+    g->wal_writer = params->wal_writer;
     g->state = state;
     g->wheel_tick = UINT64_MAX;
     list_init(&g->queued);

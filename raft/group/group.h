@@ -249,7 +249,7 @@ struct group_params {
     const struct core_config *founders;
     bool wakeful;   /* the group never sleeps, also without work */
     bool preferred; /* the preferred replica of a new group: it stands for election at once */
-    uint8_t reserve_share; /* enum wal_share, for its leader's entries; 0: WAL_SHARE_REPLICATED */
+    uint8_t wal_writer; /* enum wal_writer, for its leader's entries */
 };
 
 /* Start a replica. group_found() founds a new group: the CREATED record holds entry 1 and term 1. group_join() starts
@@ -293,6 +293,7 @@ uint32_t group_full_voter(const struct group *g);
 /* On the leader: the worst state of its own log and those of the followers on living nodes, and in *@node whose it is.
  * Followers tell it with their answers, so it may be old while the group sleeps. */
 enum group_space group_space(const struct group *g, bool with_learners, uint32_t *node);
+void group_set_lifetime(struct group *g, uint64_t lifetime_ms); /* of its log: see wal_group_set_lifetime() */
 void group_ask_space(struct group *g);  /* on the leader: get new answers soon */
 void group_tell_space(struct group *g); /* on a follower whose log is short of space: make a sleeping leader ask */
 

@@ -243,7 +243,7 @@ struct group {
     uint64_t lull_term; /* the last term whose election was followed by a lull */
     uint64_t lull_ms;  /* the core is not ticked before this time */
     enum group_state state;
-    uint8_t reserve_share;
+    uint8_t wal_writer;
     int fail_err;
     struct list wheel_link;
     struct list dirty_link;
@@ -316,6 +316,7 @@ struct group {
     uint64_t uncommitted_bytes;
     struct {
         bool refuses;    /* the last entries that came were dropped */
+        uint8_t writer;  /* enum wal_writer, for which there was no room */
         uint64_t last;   /* entries after this one were refused, and are not committed, ... */
         uint64_t ms;     /* ... since then */
         uint64_t ask_ms; /* it does not send WORD_NO_ROOM again before this time */
@@ -500,6 +501,7 @@ void readers_word(struct group *g, const struct word *word);
 void readers_message(struct group *g, const struct core_message *m); /* the core has received it */
 
 /* space.c */
+bool space_is_full(struct group *g); /* what a follower tells its leader */
 size_t space_takes(struct group *g, uint64_t commit, struct entry *const *entries, size_t n); /* the first so many */
 void space_ask_leader(struct group *g); /* a leader was heard. If the shard log is full, ask what may be freed */
 bool space_runs_out(const struct group *g); /* this leader needs a follower that is nearly full, but not full yet */

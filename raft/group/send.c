@@ -492,7 +492,7 @@ void group_send(struct core *core, const struct core_message *message)
             [GROUP_SPACE_SHORT] = CAPACITY_SHORT, [GROUP_SPACE_NEARLY_FULL] = CAPACITY_NEARLY_FULL};
         struct core_message m;
         core_message_copy(&m, message);
-        m.append_result.capacity = wal_accepts(g->host->wal) != 0 ? CAPACITY_FULL : capacities[g->host->space];
+        m.append_result.capacity = space_is_full(g) ? CAPACITY_FULL : capacities[g->host->space];
         (void)emit(g, peer, true, &m, NULL, 0);
     } else if (message->type != CORE_APPEND) {
         (void)emit(g, peer, true, message, NULL, 0);

@@ -30,6 +30,13 @@ enum group_space group_space(const struct group *g, bool with_learners, uint32_t
     return worst;
 }
 
+void group_set_lifetime(struct group *g, uint64_t lifetime_ms)
+{
+    if (g->state == GROUP_OPEN) {
+        wal_group_set_lifetime(g->wal, lifetime_ms);
+    }
+}
+
 void group_ask_space(struct group *g)
 {
     if (g->state == GROUP_OPEN) {
@@ -120,49 +127,77 @@ static bool blocks_group(struct group *g, uint64_t commit)
     return g->host->now_ms - g->no_room.ms >= GROUP_LEVEL_MS;
 }
 
-/* Without barriers and commands nobody could read or delete, so they get the very last room (I8). So do batches that
- * stand in their way. Other batches leave room for the next extract. */
-static bool has_room(struct group *g, uint64_t commit, struct entry *const *entries, size_t n)
+/* No acknowledgement waits for the entries of a learner, or for old ones that are committed already. */
+static bool is_copy(const struct group *g, uint64_t commit, const struct entry *last)
 {
-    const struct wal *wal = g->host->wal;
-    bool in_share = g->reserve_share == WAL_SHARE_METADATA || wal_accepts_in_reserve(wal, g->reserve_share) == 0;
+    const struct core_member *self = core_config_find(core_config(g->core), g->replica);
+
+    return self == NULL || self->role != CORE_VOTER ||
+           (last->index <= commit && last->time_ms < env_wall_ms(g->host->env) - GROUP_BEHIND_MS);
+}
+
+static bool has_room(struct group *g, enum wal_writer writer)
+{
+    g->no_room.writer = writer;
+    return wal_room(g->host->wal, writer, 0) == 0;
+}
+
+/* Whether the first of @entries gets its space, of whatever size it is: its leader has taken it. Without barriers and
+ * commands nobody could read or delete, so they get the very last room (I8). So do batches that stand in their way. */
+static bool takes_first(struct group *g, uint64_t commit, struct entry *const *entries, size_t n)
+{
     struct wal_space space;
 
-    if (has_batch(g, entries, n)) {
-        if (in_share && (wal_has_kept_room(wal) || MUTANT(FULL_TAKES_COPY_ROOM))) {
-            return true;
-        }
-        return blocks_group(g, commit) &&
-               (wal_accepts_in_reserve(wal, WAL_SHARE_BLOCKING) == 0 || wal_has_last_room(wal));
-    }
-    if (in_share || wal_accepts_in_reserve(wal, WAL_SHARE_COMMAND) == 0 || wal_has_last_room(wal)) {
+    if (g->wal_writer == WAL_FOR_METADATA) {
         return true;
     }
-    /* An operator may have set the limit below what the logs hold. */
-    wal_space(wal, &space);
-    return blocks_group(g, commit) && !space.by_disk && !MUTANT(FULL_REFUSES_COMMANDS);
+    if (!has_batch(g, entries, n)) {
+        if (has_room(g, WAL_FOR_COMMANDS)) {
+            return true;
+        }
+        /* An operator may have set the limit below what the logs hold. */
+        wal_space(g->host->wal, &space);
+        return blocks_group(g, commit) && !space.by_disk && !MUTANT(FULL_REFUSES_COMMANDS);
+    }
+    /* A copy arrives unpacked and faster than the cleaner works, so it would take the room of producers. */
+    if (wal_room_bytes(g->host->wal, WAL_FOR_BULK) < 0 && is_copy(g, commit, entries[n - 1]) &&
+        wal_room(g->host->wal, WAL_FOR_BULK, 0) == ERR_BUSY && !MUTANT(COPIES_OUTRUN_CLEANER)) {
+        g->no_room.writer = WAL_FOR_BULK;
+        return false;
+    }
+    return has_room(g, g->wal_writer) || (blocks_group(g, commit) && has_room(g, WAL_FOR_BLOCKING));
 }
 
 /* One message can be larger than a small reserve. If it filled the disk, not even a deletion could be written. */
-static size_t count_fitting(const struct group *g, struct entry *const *entries, size_t n)
+static size_t reserve_fitting(struct group *g, struct entry *const *entries, size_t n)
 {
+    enum wal_writer writer = g->wal_writer == WAL_FOR_METADATA ? WAL_FOR_STEPS : g->no_room.writer;
+    int64_t room = wal_room_bytes(g->host->wal, writer);
     uint64_t last = core_last(g->core);
     uint64_t bytes = 0;
+    size_t taken = 0;
 
-    for (size_t i = 0; i < n; i++) {
-        bool has_new = bytes > 0;
-        bytes += entries[i]->index > last ? entry_log_bytes(entries[i]->length) : 0;
-        if (has_new && !wal_takes_at_once(g->host->wal, bytes) && !MUTANT(FULL_TAKES_WHOLE_MESSAGE)) {
-            return i;
+    for (; taken < n; taken++) {
+        uint64_t more = entries[taken]->index > last ? entry_log_bytes(entries[taken]->length) : 0;
+        if (bytes > 0 && (int64_t)(bytes + more) > room && !MUTANT(FULL_TAKES_WHOLE_MESSAGE)) {
+            break;
         }
+        bytes += more;
     }
-    return n;
+    wal_take_room(g->host->wal, bytes);
+    return taken;
 }
 
 size_t space_takes(struct group *g, uint64_t commit, struct entry *const *entries, size_t n)
 {
-    g->no_room.refuses = !has_room(g, commit, entries, n);
-    return g->no_room.refuses ? 0 : count_fitting(g, entries, n);
+    g->no_room.refuses = !takes_first(g, commit, entries, n);
+    return g->no_room.refuses ? 0 : reserve_fitting(g, entries, n);
+}
+
+/* A leader sends a full follower only little. So one that waits for its cleaner says the same, until it can go on. */
+bool space_is_full(struct group *g)
+{
+    return wal_is_full(g->host->wal) || (g->no_room.refuses && wal_room(g->host->wal, g->no_room.writer, 0) == ERR_BUSY);
 }
 
 /* ---- what a full follower may free ------------------------------------------------------------------------------- */
@@ -170,7 +205,7 @@ size_t space_takes(struct group *g, uint64_t commit, struct entry *const *entrie
 void space_ask_leader(struct group *g)
 {
     if (g->host->space != GROUP_SPACE_NEARLY_FULL || g->ops->forget == NULL || g->host->now_ms < g->no_room.ask_ms ||
-        wal_accepts(g->host->wal) == 0) {
+        !wal_is_full(g->host->wal)) {
         return;
     }
     const struct core_member *leader = core_config_find(core_config(g->core), core_leader(g->core));

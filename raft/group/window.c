@@ -8,7 +8,7 @@
  * A replica whose log is full drops entries without a word, so they stay in the window until the leader asks. Such
  * replicas share a second window of the same size, and so do not hold up those on the node's other disks. */
 #include "raft/group/internal.h"
-#include "raft/wal/wal_shares.h"
+#include "raft/wal/wal_account.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -69,7 +69,7 @@ static void window_wait(struct group_peer *peer)
     if (!list_empty(&peer->wait_link)) {
         return;
     }
-    if (peer->group->reserve_share == WAL_SHARE_METADATA) {
+    if (peer->group->wal_writer == WAL_FOR_METADATA) {
         list_push_front(&peer->window->waiting, &peer->wait_link);
     } else {
         list_push_back(&peer->window->waiting, &peer->wait_link);
@@ -79,7 +79,7 @@ static void window_wait(struct group_peer *peer)
 struct group_window *window_of(struct group_peer *peer)
 {
     struct group_window *w = peer->window;
-    bool refuses = peer->full && peer->again && peer->group->reserve_share != WAL_SHARE_METADATA;
+    bool refuses = peer->full && peer->again && peer->group->wal_writer != WAL_FOR_METADATA;
 
     if (w != NULL && (peer->reading || (w->node == peer->node && refuses == (w->main != NULL)))) {
         return w;

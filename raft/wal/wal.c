@@ -27,7 +27,6 @@ struct wal_group *wal_group_new(struct wal *wal, uint64_t group, uint64_t replic
     g->refs = 1;
     g->recent.first = UINT64_MAX;
     list_init(&g->link);
-    list_init(&g->waiting.link);
     g->index.wal = wal;
     wal_index_reset(&g->index, 1);
     HASH_ADD(hh, wal->groups, group, sizeof(g->group), g);
@@ -51,7 +50,6 @@ void wal_group_unref(struct wal_group *g)
         return;
     }
     assert(list_empty(&g->link));
-    assert(list_empty(&g->waiting.link));
     wal_index_reset(&g->index, 1);
     assert(g->consumers.n_extents == 0);
     free((void *)g->consumers.extents);
@@ -112,21 +110,33 @@ uint32_t wal_group_length(const struct wal_group *g, uint64_t index)
     return item == NULL ? 0 : item->length;
 }
 
+uint64_t wal_group_saved_bytes(const struct wal_group *g)
+{
+    return g->index.saved_bytes;
+}
+
+void wal_group_set_lifetime(struct wal_group *g, uint64_t lifetime_ms)
+{
+    g->lifetime_ms = lifetime_ms;
+}
+
 /* ---- writing ----------------------------------------------------------------------------------------------------- */
 
 void wal_enqueue(struct wal *wal, struct wal_write *write, enum wal_op op)
 {
     struct wal_write_impl *impl = wal_write_impl(write);
+    uint64_t bytes = wal_record_size(sizeof(struct wal_disk_state));
 
     assert(!wal->closing || op == WAL_OP_COPY || op == WAL_OP_DROP);
     impl->op = (uint8_t)op;
     impl->head_done = false;
     impl->cursor = 0;
     list_push_back(&wal->queue, &write->link);
-    wal->queue_bytes += wal_record_size(sizeof(struct wal_disk_state));
     for (uint32_t i = 0; i < write->n_entries; i++) {
-        wal->queue_bytes += wal_entry_size(write->entries[i]->length);
+        bytes += wal_entry_size(write->entries[i]->length);
     }
+    wal->queue_bytes += bytes;
+    wal->account.granted_bytes -= MIN(wal->account.granted_bytes, bytes);
     if (write->group != NULL) {
         wal_group_ref(write->group);
     }
@@ -234,6 +244,17 @@ static struct wal_write *own_write_new(struct wal_group *g)
     return write;
 }
 
+void wal_enqueue_own(struct wal *wal, enum wal_op op, uint64_t value)
+{
+    struct wal_write *write = own_write_new(NULL);
+
+    if (write == NULL) {
+        wal_fatal_nomem(wal);
+    }
+    wal_write_impl(write)->value = value;
+    wal_enqueue(wal, write, op);
+}
+
 void wal_tombstone_forget(struct wal *wal, uint64_t group)
 {
     struct wal_group *g = wal_group_find(wal, group);
@@ -247,6 +268,7 @@ void wal_tombstone_forget(struct wal *wal, uint64_t group)
         return; /* the tombstone stays; the caller may try again */
     }
     wal_enqueue(wal, write, WAL_OP_FORGET);
+    wal_walk_leave(&wal->carry.walk, g);
     HASH_DEL(wal->groups, g);
     wal_group_unref(g);
 }
@@ -295,130 +317,13 @@ void wal_group_revive(struct wal *wal, struct wal_group *g)
     mark(wal, g, false);
 }
 
-/* The disk's free space if a file fits into it, and what this log has allocated but not written. */
-static uint64_t writable_bytes(const struct wal *wal)
-{
-    uint64_t ready = wal->n_ready > WAL_READY_FILES_MIN ? wal->n_ready - WAL_READY_FILES_MIN : 0;
-    uint64_t usable = wal_unwritten_bytes(wal) + ready * wal->params.file_size_bytes;
-    uint64_t disk_free = wal_disk_free(wal);
-    uint64_t on_disk = disk_free < wal->params.file_size_bytes ? 0 : disk_free;
-
-    return on_disk < UINT64_MAX - usable ? on_disk + usable : UINT64_MAX;
-}
-
-/* Each log needs @reserve_bytes of the limit to stay free. This one needs @more_bytes too, and with @others_keep each
- * other one its kept_bytes. Of the disk's free space, only this log's need counts. */
-static void space_of(const struct wal *wal, uint64_t reserve_bytes, uint64_t more_bytes, bool others_keep,
-                     struct wal_space *space)
-{
-    struct wal_usage own = wal_own_usage(wal);
-    struct wal_usage all = wal_budget_usage(wal);
-    uint64_t used = all.used_bytes;
-    uint64_t limit = wal_budget_max_bytes(wal) == 0 ? UINT64_MAX : wal_budget_max_bytes(wal);
-    uint64_t others_kept = others_keep ? all.kept_bytes - own.kept_bytes : 0;
-    uint64_t limit_reserve = wal->params.budget->n_logs * reserve_bytes + more_bytes + others_kept;
-    uint64_t disk_reserve = reserve_bytes + more_bytes;
-    uint64_t free = writable_bytes(wal);
-    uint64_t missing = free < disk_reserve ? disk_reserve - free : 0;
-    uint64_t by_disk = missing > 0 ? (used > missing ? used - missing : 0) : used + (free - disk_reserve);
-
-    limit = limit > limit_reserve ? limit - limit_reserve : 0;
-    if (MUTANT(SPACE_HAS_FIXED_PARTS)) {
-        limit = limit / wal->params.budget->n_logs + used - own.used_bytes;
-    }
-    if (by_disk < used && missing == 0) { /* the free space is unknown, or practically unlimited */
-        by_disk = UINT64_MAX;
-    }
-    *space = (struct wal_space){.used_bytes = used,
-                                .dead_bytes = used - all.live_bytes,
-                                .limit_bytes = by_disk < limit ? by_disk : limit,
-                                .kept_bytes = by_disk < limit ? own.kept_bytes : all.kept_bytes,
-                                .own_bytes = own.used_bytes,
-                                .own_dead_bytes = own.used_bytes - own.live_bytes,
-                                .by_disk = by_disk < limit};
-}
-
-bool wal_has_last_room(const struct wal *wal)
-{
-    return wal->disk_free < wal->params.reserve_bytes && wal_unwritten_bytes(wal) > wal->params.file_size_bytes / 4;
-}
-
-void wal_space(const struct wal *wal, struct wal_space *space)
-{
-    space_of(wal, wal->params.reserve_bytes, wal->kept_bytes, true, space);
-}
-
-void wal_keep_room(struct wal *wal, uint64_t bytes)
-{
-    wal->announced_bytes = bytes;
-    wal->kept_bytes = bytes > wal->params.reserve_bytes / 2 ? bytes - wal->params.reserve_bytes / 2 : 0;
-}
-
-void wal_keep_room_in_doubt(struct wal *wal, uint64_t bytes)
-{
-    wal->doubtful_bytes = bytes;
-}
-
-static int accepts(const struct wal *wal, uint64_t reserve_bytes, uint64_t more_bytes, bool others_keep)
-{
-    struct wal_space space;
-    space_of(wal, reserve_bytes, more_bytes, others_keep, &space);
-    return space.used_bytes > space.limit_bytes ? ERR_NO_SPACE : 0;
-}
-
-int wal_accepts(const struct wal *wal)
-{
-    return accepts(wal, wal->params.reserve_bytes, wal->kept_bytes, true);
-}
-
-static uint64_t reserve_beyond(const struct wal *wal, enum wal_share share)
-{
-    return wal->params.reserve_bytes / 100 * (100 - share);
-}
-
-int wal_accepts_in_reserve(const struct wal *wal, enum wal_share share)
-{
-    return accepts(wal, reserve_beyond(wal, share), wal_budget_usage(wal).queued_bytes, false);
-}
-
-bool wal_fits_in_reserve(const struct wal *wal, enum wal_share share, uint64_t bytes)
-{
-    return accepts(wal, reserve_beyond(wal, share), wal_budget_usage(wal).queued_bytes + bytes, false) == 0;
-}
-
-bool wal_disk_has_room(const struct wal *wal, uint64_t bytes)
-{
-    return bytes + wal_budget_usage(wal).queued_bytes + wal->params.reserve_bytes <= writable_bytes(wal);
-}
-
-static bool keeps_room_after(const struct wal *wal, uint64_t more_bytes)
-{
-    uint64_t bytes = MAX(wal->announced_bytes, wal->doubtful_bytes) + wal_budget_usage(wal).queued_bytes + more_bytes;
-
-    return accepts(wal, reserve_beyond(wal, WAL_SHARE_EXTRACT), bytes, true) == 0;
-}
-
-bool wal_takes_at_once(const struct wal *wal, uint64_t bytes)
-{
-    return bytes <= reserve_beyond(wal, WAL_SHARE_REPLICATED) - reserve_beyond(wal, WAL_SHARE_COMMAND) ||
-           (wal_disk_has_room(wal, bytes) && (keeps_room_after(wal, bytes) || MUTANT(MESSAGE_TAKES_KEPT_ROOM)));
-}
-
-bool wal_has_kept_room(const struct wal *wal)
-{
-    return keeps_room_after(wal, 0);
-}
-
 void wal_stats(const struct wal *wal, struct wal_stats *stats)
 {
     *stats = wal->stats;
     wal_check_stats(wal, stats);
     stats->queue_bytes = wal->queue_bytes;
     stats->disk_wait_ns += wal->flush.running ? wal_pace_hanging_ns(wal) : 0;
-    stats->files = 0;
-    for (uint32_t s = 0; s < wal->n_slots; s++) {
-        stats->files += wal->slots[s] != NULL;
-    }
+    stats->bytes_packable = wal->account.packable_bytes;
 }
 
 /* ---- life -------------------------------------------------------------------------------------------------------- */
@@ -431,23 +336,22 @@ void wal_hook_run(struct env_hook *hook)
         wal->started = true;
         wal_prepare_next(wal);
     }
+    wal->account.granted_bytes = 0;
     if (!wal->stalled) {
-        wal_coalesce_start(wal);
         wal_flush_start(wal, true);
     }
     wal_read_answer_unfounded(wal);
     if (wal->reclaim_due) {
         wal_reclaim(wal);
     }
-    if (!wal_save_is_due(wal)) {
+    if (wal->carry.active || !wal_save_is_due(wal)) {
         wal_carry_step(wal);
-    } else if (wal->carry.steps == 0) {
+    } else {
         wal_save_start(wal);
     }
-    wal_coalesce_turn_end(wal);
     wal_paging_turn(wal);
     wal_release_ready(wal);
-    wal_budget_publish(wal, false);
+    wal_account_publish(wal, false);
     if (wal->closing) {
         wal_maybe_closed(wal);
     }
@@ -482,9 +386,9 @@ static int open_once(const struct wal_params *params, enum wal_start start, stru
     wal->flush.wal = wal;
     wal->inline_max_bytes = params->inline_max_bytes == 0 ? WAL_INLINE_MAX_BYTES : params->inline_max_bytes;
     wal->disk_free = UINT64_MAX;
-    wal->others_total_bytes = UINT64_MAX; /* they may not have been opened yet */
+    wal->account.others_total_bytes = UINT64_MAX; /* they may not have been opened yet */
     wal_paging_init(wal);
-    wal_coalesce_init(wal);
+    wal_carry_init(wal);
     list_init(&wal->streamed);
     list_init(&wal->queue);
     list_init(&wal->unfounded);
@@ -507,7 +411,9 @@ static int open_once(const struct wal_params *params, enum wal_start start, stru
         return rv;
     }
     if (!params->read_only) {
-        wal_budget_publish(wal, true);
+        wal->file_sequence_first = wal->current->sequence;
+        wal_recount_files(wal);
+        wal_account_publish(wal, true);
     }
     wal_purge_taint(wal, wal->file_sequence_last);
     wal_pace_init(wal);
@@ -603,6 +509,7 @@ static void own_free_all(struct wal *wal)
 void wal_free(struct wal *wal)
 {
     wal_check_free(wal);
+    wal_carry_free(wal);
     wal_read_cache_free(wal);
     own_free_all(wal);
     group_free_all(wal);

@@ -11,9 +11,9 @@
 
 #include "proto/base/entry.h"
 #include "raft/env/env.h"
+#include "raft/wal/wal_account.h"
 #include "raft/wal/wal_recovery.h"
 #include "raft/wal/wal_request.h"
-#include "raft/wal/wal_shares.h"
 #include "raft/wal/wal_tuning.h"
 
 struct wal;
@@ -28,7 +28,7 @@ struct wal_params {
     struct buf_pool *pool;     /* buffers for reads */
     uint32_t shard;            /* for log lines and headers */
     uint64_t file_size_bytes; /* size of a new file, e.g. 64 MiB; a multiple of 4096. A file grows for a larger entry */
-    uint64_t size_max_bytes;   /* of all logs of @budget together; above it wal_accepts() returns ERR_NO_SPACE */
+    uint64_t size_max_bytes;   /* of all logs of @budget together: see wal_account.h */
     struct wal_budget *budget; /* of the logs in the same directory, which have the same sizes here; NULL: it is alone */
     uint64_t reserve_bytes;    /* free disk space (and part of size_max) kept for hard state, metadata and carrying forward */
     uint64_t cache_max_bytes;  /* recent entries kept in memory for readers and peers */
@@ -95,6 +95,11 @@ uint8_t wal_group_kind(const struct wal_group *g, uint64_t index); /* for starts
 uint32_t wal_group_length(const struct wal_group *g, uint64_t index); /* payload bytes; of old entries an average */
 /* The number of the file that has this entry; newer files have higher ones. For old entries it may be a little low. */
 uint64_t wal_group_file(const struct wal_group *g, uint64_t index);
+/* By how much the kept entries are smaller on disk than their headers and payloads, because they are packed. */
+uint64_t wal_group_saved_bytes(const struct wal_group *g);
+/* For how long after their time the group's entries will probably be kept; 0: not known, or for ever. The cleaner puts
+ * entries that die together into the same pack. */
+void wal_group_set_lifetime(struct wal_group *g, uint64_t lifetime_ms);
 
 /* Entries that are alike, so that a start need not look at each entry of a long log. */
 struct wal_run {
@@ -143,28 +148,6 @@ void wal_group_damage(struct wal *wal, struct wal_group *g);
 /* Take the mark back, because an operator accepts what is left. Durable with the next write. */
 void wal_group_revive(struct wal *wal, struct wal_group *g);
 
-/* The space of all logs that share a budget. New records are refused while more than @limit_bytes are used. */
-struct wal_space {
-    uint64_t used_bytes; /* of the logs' files, without what is not written yet */
-    uint64_t dead_bytes; /* of these: not needed any more */
-    uint64_t limit_bytes;
-    uint64_t kept_bytes; /* by so much, wal_keep_room() has lowered the limit */
-    uint64_t own_bytes;  /* this log's part of @used_bytes, ... */
-    uint64_t own_dead_bytes; /* ... and of @dead_bytes */
-    bool by_disk; /* the disk's free space is the limit, not size_max_bytes */
-};
-void wal_space(const struct wal *wal, struct wal_space *space);
-/* The part of @own_dead_bytes that the cleaner frees quickly. It visits every file. */
-uint64_t wal_freeable_bytes(const struct wal *wal);
-/* New records must leave room for a write of @bytes, which may also use half of the reserve. It replaces the last call.
- */
-void wal_keep_room(struct wal *wal, uint64_t bytes);
-/* The same for a write that may turn out to be unnecessary. Only wal_has_kept_room() counts it, so the log is not full. */
-void wal_keep_room_in_doubt(struct wal *wal, uint64_t bytes);
-/* Whether new records should wait: little room is left, and the cleaner of a log of the budget is about to free
- * more. */
-bool wal_cleaner_is_behind(const struct wal *wal);
-bool wal_cleaner_is_busy(const struct wal *wal); /* that of any log of the budget */
 /* For how long the present write or sync has been running, or the queue has waited for a worker to prepare its next
  * file: the logs of all disks share the workers. 0: neither. */
 uint64_t wal_flush_ms(const struct wal *wal);
@@ -175,26 +158,8 @@ uint64_t wal_flush_totals(const struct wal *wal, uint64_t *ns);
 /* The newest flush that a later durable one proves, so that damage to it cannot be taken for a torn write; 0: none since
  * the start. Every later recovery finds a last_flush of at least this, or gives the log a new uuid. Any thread. */
 uint64_t wal_proven_flush(const struct wal *wal);
-/* ERR_NO_SPACE if new records must be refused, because the log has reached its size limit or the disk is nearly full;
- * else 0. Hard state is always accepted. */
-int wal_accepts(const struct wal *wal) MUST_USE;
-/* The same for writes that may use a share of the reserve. */
-int wal_accepts_in_reserve(const struct wal *wal, enum wal_share share) MUST_USE;
-bool wal_fits_in_reserve(const struct wal *wal, enum wal_share share, uint64_t bytes);
-/* Whether the disk could take @bytes more and keep its reserve, whatever the size limit is. */
-bool wal_disk_has_room(const struct wal *wal, uint64_t bytes);
-/* Whether a follower that may still write batches can add @bytes in one step, and leave the disk room to free space. */
-bool wal_takes_at_once(const struct wal *wal, uint64_t bytes);
-/* Whether the extract that wal_keep_room() has announced could follow all queued writes. */
-bool wal_has_kept_room(const struct wal *wal);
-/* Whether the log's files and the disk can take @bytes after the queue, with the whole reserve. A write that does not fit
- * blocks the queue, and with it the DROP records that would free space (I8). */
-bool wal_fits_on_disk(const struct wal *wal, uint64_t bytes);
-bool wal_cleaner_fits_on_disk(const struct wal *wal); /* the same for the files that the cleaner needs */
 /* Whether the log has so many groups that its files must be larger than file_size_bytes. */
 bool wal_has_large_checkpoint(const struct wal *wal);
-/* Another program has taken the reserve, but the log's own files still have room for small writes. */
-bool wal_has_last_room(const struct wal *wal);
 
 /* ---- reading -------------------------------------------------------------------------------------------------- */
 

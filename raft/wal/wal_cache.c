@@ -1,7 +1,6 @@
 /* Counts the live entries of each file, and keeps the cache of recent entries. */
 #include <assert.h>
 #include <stdlib.h>
-#include <sys/param.h>
 
 #include "proto/base/mutant.h"
 #include "proto/base/prefetch.h"
@@ -14,7 +13,7 @@
 void wal_item_dead(struct wal *wal, const struct wal_item *item)
 {
     struct wal_file *file;
-    uint64_t size = wal_entry_size(item->length);
+    uint64_t size = wal_item_bytes(item);
 
     if (item->file >= WAL_AT_QUEUE) {
         return;
@@ -27,12 +26,16 @@ void wal_item_dead(struct wal *wal, const struct wal_item *item)
     if (file->live_entries == 0) {
         wal->reclaim_due = true;
     }
+    /* The account follows in steps of a block, and exactly at each tick. */
+    if (wal->started && (file->live_entries == 0 || file->live_bytes % WAL_BLOCK_SIZE + size >= WAL_BLOCK_SIZE)) {
+        wal_file_recount(wal, file);
+    }
 }
 
 void wal_item_alive(struct wal *wal, const struct wal_item *item)
 {
     struct wal_file *file = wal->slots[item->file];
-    uint64_t size = wal_entry_size(item->length);
+    uint64_t size = wal_item_bytes(item);
 
     assert(file->state == WAL_FILE_CURRENT || file->state == WAL_FILE_SEALED);
     file->live_bytes += size;
@@ -47,18 +50,20 @@ static void recent_release(struct wal *wal, struct wal_group *g, uint64_t i)
     if (entry != NULL) {
         assert(wal->stats.cache_bytes >= wal_cache_cost(entry));
         wal->stats.cache_bytes -= wal_cache_cost(entry);
-        wal_coalesce_remove(wal, g, entry);
         entry_release(entry);
     }
 }
 
-/* Earlier copies of the entry are in older files. Changes of members and the labels of extracts have no user's data. */
+/* Earlier copies of the entry are in older files, and a pack that is being written is older than the current one.
+ * Changes of members and the labels of extracts have no user's data. */
 static void taint_file(struct wal *wal, const struct wal_group *g, uint64_t i, const struct wal_item *item)
 {
     if (item->file == WAL_AT_PAGE) {
         wal_purge_taint(wal, (*wal_index_page(&g->index, i))->file_max);
     } else if (item->file < WAL_AT_PAGE && item->kind != ENTRY_CHANGE) {
-        wal_purge_taint(wal, wal->slots[item->file]->sequence);
+        const struct wal_file *file = wal->slots[item->file];
+        bool may_be_packed = file->carrying && wal->carry.packing != NULL && !MUTANT(PURGE_MISSES_OPEN_PACK);
+        wal_purge_taint(wal, may_be_packed ? wal->current->sequence : file->sequence);
     }
 }
 
@@ -74,9 +79,14 @@ static void entries_die(struct wal *wal, struct wal_group *g, uint64_t first, ui
         }
         if (item->file == WAL_AT_PAGE) {
             uint64_t end = wal_page_last(wal, i) < last ? wal_page_last(wal, i) : last;
-            wal_page_dies(wal, *wal_index_page(&g->index, i), i, end);
+            const struct wal_page *page = *wal_index_page(&g->index, i);
+            wal_page_dies(wal, page, i, end);
+            wal_index_count_saved(&g->index, i, 0, (end - i + 1) * page->place.row.saved);
             i = end;
         } else {
+            if (item->run_entries > 0) {
+                wal_index_count_saved(&g->index, i, 0, wal_item_saved_bytes(item));
+            }
             wal_item_dead(wal, item);
         }
     }
@@ -92,7 +102,6 @@ void wal_group_drop_above(struct wal *wal, struct wal_group *g, uint64_t last)
         wal_read_cache_forget(g);
     }
     entries_die(wal, g, last + 1, UINT64_MAX);
-    g->recent.evicted_end = MIN(g->recent.evicted_end, last + 1);
     wal_index_truncate(&g->index, last);
 }
 
@@ -183,7 +192,6 @@ void wal_cache_push(struct wal *wal, struct wal_group *g, const struct entry *en
     fifo_push(wal, g->follows && g->read_until_ms == 0 ? &wal->followed : &wal->served,
               (struct wal_fifo_item){g, entry->index, wal_cache_cost(entry)});
     wal->stats.cache_bytes += wal_cache_cost(entry);
-    wal_coalesce_add(wal, g, entry);
 }
 
 /* The oldest entries have long left the CPU's cache, and so have their places in the rings. */
@@ -207,7 +215,7 @@ static const struct wal_fifo_item *evictable(struct wal_fifo *fifo)
     while (fifo->count > 0) {
         const struct wal_fifo_item *oldest = fifo_at(fifo, 0);
         const struct wal_group *g = oldest->group;
-        if (oldest->index >= MAX(g->recent.first, g->recent.evicted_end) && oldest->index <= g->index.last) {
+        if (oldest->index >= g->recent.first && oldest->index <= g->index.last) {
             return oldest->index + g->n_unsynced > g->index.last ? NULL : oldest;
         }
         prefetch_victims(fifo);
@@ -230,45 +238,16 @@ static const struct wal_fifo_item *next_victim(struct wal *wal, uint64_t max_byt
     return wal->followed.cost > max_bytes / 100 * percent ? followed : served;
 }
 
-void wal_cache_release_evicted(struct wal *wal, struct wal_group *g)
-{
-    while (g->recent.first < g->recent.evicted_end && g->recent.first != g->waiting.first) {
-        recent_release(wal, g, g->recent.first);
-        g->recent.first++;
-    }
-}
-
-/* An entry that stays longer than its neighbours must not keep the buffer in which they arrived together. Without
- * memory it does, until wal_cache_shrink() ends its wait. */
-static void detach(struct wal *wal, struct wal_group *g, uint64_t index)
-{
-    struct entry **place = &g->recent.ring[index & (g->recent.capacity - 1)];
-    struct entry *entry = *place;
-
-    if (entry->buf == NULL || entry->buf->capacity <= 2 * wal_cache_cost(entry)) {
-        return;
-    }
-    struct entry *own = entry_clone(entry, wal->params.pool);
-    if (own != NULL) {
-        *place = own;
-        entry_release(entry);
-    }
-}
-
 /* A group's cached entries have no holes. So a victim takes the earlier ones with it, which may be in the other queue. */
 static void evict(struct wal *wal, uint64_t max_bytes)
 {
     const struct wal_fifo_item *victim;
 
-    wal_coalesce_limit(wal, max_bytes);
     while ((victim = next_victim(wal, max_bytes)) != NULL && wal->stats.cache_bytes > max_bytes) {
         struct wal_group *g = victim->group;
-        uint64_t begin = MAX(g->recent.evicted_end, g->waiting.first);
-        for (uint64_t i = begin; g->waiting.first != 0 && i <= victim->index; i++) {
-            detach(wal, g, i);
+        for (; g->recent.first <= victim->index; g->recent.first++) {
+            recent_release(wal, g, g->recent.first);
         }
-        g->recent.evicted_end = victim->index + 1;
-        wal_cache_release_evicted(wal, g);
     }
 }
 

@@ -24,15 +24,13 @@ void wal_file_rotten(struct wal *wal, struct wal_file *file, const char *what, u
         return;
     }
     file->rotten = true;
-    wal->carry.sort_end_bytes = 0; /* the cleaner takes this file first */
     wal->stats.files_damaged++;
-    wal_path(wal, "wal", file->sequence, path);
+    wal_file_path(wal, file, path);
     log_event(wal->env->logger, LOG_WARN, "file_damaged",
               "file=%s position=%" PRIu64 " text=\"%s is damaged; what the file holds is written again\"", path,
               position, what);
     if (file == wal->current && !wal->closing) {
-        wal->closed_off = false; /* the next flush goes to another file */
-        env_timer_start(wal->env, &wal->closing_timer, WAL_CLOSING_DELAY_MS);
+        wal_file_end_early(wal);
     }
 }
 

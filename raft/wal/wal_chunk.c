@@ -4,9 +4,10 @@
 
 #include "raft/wal/wal_internal.h"
 
-/* Each item is a byte of flags, then what is not as in the item before it: file, term, kind; then the distance from the
+/* Each item is a byte of flags, then what is not as in the item before it: file, term, kind, run; then the distance from the
  * record before it, and the length. Holes at the end are left out. */
-enum { PACKED_HOLE = 1, PACKED_FILE = 2, PACKED_TERM = 4, PACKED_KIND = 8 };
+enum { PACKED_HOLE = 1, PACKED_FILE = 2, PACKED_TERM = 4, PACKED_KIND = 8, PACKED_RUN = 16 };
+enum { RUN_ENTRIES_BITS = 10 };
 
 static const struct wal_item hole = {.file = WAL_AT_NONE};
 
@@ -29,11 +30,17 @@ bool wal_item_is_closed(const struct wal *wal, const struct wal_item *item)
            item->position % WAL_RECORD_ALIGN == 0;
 }
 
+static uint32_t run_of(const struct wal_item *item)
+{
+    return ((uint32_t)item->run_units << RUN_ENTRIES_BITS) | item->run_entries;
+}
+
 static void pack_item(struct writer *w, const struct wal_item *item, const struct wal_item *before)
 {
     bool new_file = item->file != before->file || item->position < before->position;
     uint8_t flags = (uint8_t)((new_file ? PACKED_FILE : 0) | (item->term != before->term ? PACKED_TERM : 0) |
-                              (item->kind != before->kind ? PACKED_KIND : 0));
+                              (item->kind != before->kind ? PACKED_KIND : 0) |
+                              (run_of(item) != run_of(before) ? PACKED_RUN : 0));
 
     writer_u8(w, flags);
     if (flags & PACKED_FILE) {
@@ -44,6 +51,9 @@ static void pack_item(struct writer *w, const struct wal_item *item, const struc
     }
     if (flags & PACKED_KIND) {
         writer_u8(w, item->kind);
+    }
+    if (flags & PACKED_RUN) {
+        writer_uvarint32(w, run_of(item));
     }
     writer_uvarint32(w, (item->position - (new_file ? 0 : before->position)) / WAL_RECORD_ALIGN);
     writer_uvarint32(w, item->length);
@@ -71,6 +81,11 @@ static bool unpack(const uint8_t *packed, struct wal_item *items, uint32_t n)
         }
         if (flags & PACKED_KIND) {
             item.kind = cursor_u8(&c);
+        }
+        if (flags & PACKED_RUN) {
+            uint32_t run = cursor_uvarint32(&c);
+            item.run_units = run >> RUN_ENTRIES_BITS;
+            item.run_entries = run & ((1u << RUN_ENTRIES_BITS) - 1);
         }
         item.position += cursor_uvarint32(&c) * WAL_RECORD_ALIGN;
         item.length = cursor_uvarint32(&c);

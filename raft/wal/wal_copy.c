@@ -1,4 +1,4 @@
-/* Writes entries again that the log has already: for the cleaner, for coalescing, for repair, and at a start. Until the
+/* Writes entries again that the log has already: for the cleaner, for repair, and at a start. Until the
  * copy is durable, reads use the old place. */
 #include <stdlib.h>
 
@@ -35,7 +35,7 @@ void wal_copy_settle(struct wal_copy *copy, uint32_t i)
     if (!wal_copy_counts(copy, i)) {
         wal_purge_taint(copy->wal, copy->wal->slots[move->to.file]->sequence);
         wal_item_dead(copy->wal, &move->to);
-    } else if (wal_index_put(&copy->write.group->index, copy->write.entries[i]->index, &move->to) == 0) {
+    } else if (wal_index_move(&copy->write.group->index, copy->write.entries[i]->index, &move->to) == 0) {
         wal_item_dead(copy->wal, &move->from);
     } else {
         wal_fatal_nomem(copy->wal);
@@ -71,7 +71,7 @@ static int hold_page(struct wal_group *g, uint64_t i)
 }
 
 int wal_copy_start(struct wal_group *g, struct entry *const *entries, const struct wal_item *from, uint32_t n,
-                   enum wal_copy_reason reason, void (*done)(void *data), void *data)
+                   void (*done)(void *data), void *data)
 {
     struct wal_copy *copy = calloc(1, sizeof(*copy) + n * sizeof(copy->moves[0]));
     struct entry **own = malloc(n * sizeof(*own));
@@ -90,7 +90,6 @@ int wal_copy_start(struct wal_group *g, struct entry *const *entries, const stru
     }
     copy->write = (struct wal_write){.group = g, .entries = own, .n_entries = n, .done = copy_written};
     copy->wal = g->index.wal;
-    copy->reason = reason;
     copy->done = done;
     copy->data = data;
     copy->wal->n_copies++;
@@ -109,11 +108,9 @@ int wal_rewrite(struct wal *wal, struct wal_group *g, struct entry *entry, void 
     }
     item = *kept;
     /* Of two copies under way, the index would take the first and a replay the second. */
-    if (wal->closing || item.file == WAL_AT_QUEUE || g->waiting.copies > 0 ||
-        (wal->slots[item.file]->carrying && wal->carry.steps > 0)) {
+    if (wal->closing || item.file == WAL_AT_QUEUE || wal->slots[item.file]->carrying) {
         return ERR_BUSY;
     }
-    wal->slots[item.file]->carrying = false;
     wal_file_rotten(wal, wal->slots[item.file], "an entry", item.position);
-    return wal_copy_start(g, &entry, &item, 1, WAL_COPY_CARRIES, done, data);
+    return wal_copy_start(g, &entry, &item, 1, done, data);
 }

@@ -239,11 +239,11 @@ static void encode_forget(struct encoder *e, const struct wal_group *g)
     e->flush->n_records++;
 }
 
-static void encode_drop(struct encoder *e, uint64_t sequence)
+static void encode_file_record(struct encoder *e, uint8_t kind, uint64_t sequence)
 {
     struct wal_disk_record *r = (struct wal_disk_record *)(void *)e->at;
 
-    record_init(r, WAL_DROP, NULL, sizeof(sequence));
+    record_init(r, kind, NULL, sizeof(sequence));
     memcpy(r + 1, &sequence, sizeof(sequence));
     wal_record_seal(r, e->file->seed, sizeof(sequence));
     advance(e, sizeof(*r) + sizeof(sequence));
@@ -285,12 +285,12 @@ static void encode_append(struct encoder *e, struct wal_group *g, struct entry *
     uint64_t position = e->position;
 
     assert(entry->index >= g->logged.first && entry->index <= g->logged.last + 1);
-    wal_toc_add(e->file, g, g->logged.incarnation, entry, position, false);
+    wal_toc_add(e->file, g, g->logged.incarnation, entry, position);
     encode_entry(e, WAL_APPEND, g, entry);
     g->logged.last = entry->index;
     /* An entry that was replaced while it waited is still written, but it is dead. Until an entry is durable, readers
      * find it in memory. */
-    e->file->other_bytes += wal_entry_size(entry->length) + WAL_BLOCK_SIZE;
+    e->file->written_bytes += wal_entry_size(entry->length);
     if (wal_recent_at(&g->recent, g->index.last, entry->index) == entry) {
         struct wal_item item = *wal_index_at(&g->index, entry->index);
         wal_item_dead(e->wal, &item);
@@ -309,25 +309,21 @@ static void encode_copy(struct encoder *e, struct wal_copy *copy, uint32_t i)
 {
     struct wal_move *move = &copy->moves[i];
     struct wal_group *g = copy->write.group;
-    bool carries = copy->reason == WAL_COPY_CARRIES;
 
     if (!wal_copy_counts(copy, i)) {
         return;
     }
-    move->to = move->from;
-    move->to.file = e->file->slot;
-    move->to.position = (uint32_t)e->position;
-    wal_toc_add(e->file, g, g->logged.incarnation, copy->write.entries[i], e->position, carries);
+    move->to = (struct wal_item){.term = move->from.term,
+                                 .length = move->from.length,
+                                 .kind = move->from.kind,
+                                 .file = e->file->slot,
+                                 .position = (uint32_t)e->position};
+    wal_toc_add(e->file, g, g->logged.incarnation, copy->write.entries[i], e->position);
     encode_entry(e, WAL_COPY, g, copy->write.entries[i]);
     wal_item_alive(e->wal, &move->to); /* both places count as live until wal_copy_settle() */
-    if (carries) {
-        e->file->recopies = e->wal->slots[move->from.file]->recopies;
-        e->file->carried_bytes += wal_entry_size(move->to.length);
-        e->wal->stats.bytes_carried += wal_entry_size(move->to.length);
-    } else {
-        e->file->other_bytes += wal_entry_size(move->to.length);
-        e->wal->stats.bytes_coalesced += wal_entry_size(move->to.length);
-    }
+    e->file->written_bytes += wal_item_bytes(&move->to);
+    e->file->copied_bytes += wal_item_bytes(&move->to);
+    e->wal->stats.bytes_carried += wal_item_bytes(&move->to);
     if (MUTANT(CARRIED_BEFORE_SYNC)) {
         wal_copy_settle(copy, i);
     }
@@ -401,7 +397,10 @@ static void encode_head(struct encoder *e, struct wal_write *write)
         break;
     case WAL_OP_DROP:
         assert(e->wal->slots[impl->value]->state == WAL_FILE_DROPPING && e->wal->slots[impl->value]->live_entries == 0);
-        encode_drop(e, e->wal->slots[impl->value]->sequence);
+        encode_file_record(e, WAL_DROP, e->wal->slots[impl->value]->sequence);
+        break;
+    case WAL_OP_PACKED:
+        encode_file_record(e, WAL_PACKED, impl->value);
         break;
     case WAL_OP_COPY:
         break;
@@ -427,40 +426,54 @@ static void encode_entries(struct encoder *e, struct wal_write *write, uint32_t 
     }
 }
 
-/* Write the flush's header and its list of groups to @to. This comes last, because they depend on the records. */
-static void encode_frame(struct wal_flush *flush, uint8_t *to, const struct wal_file *file, struct wal_name prev,
-                         struct wal_name file_prev, uint16_t flags, uint64_t length)
+struct wal_name wal_encode_frame(uint8_t *to, const struct wal_file *file, const struct wal_frame *frame)
 {
     struct wal_disk_flush *header = (struct wal_disk_flush *)(void *)to;
     struct wal_disk_groups *groups = (struct wal_disk_groups *)(void *)(header + 1);
 
-    memset(header, 0, sizeof(*header) + sizeof(*groups));
-    groups->magic = WAL_GROUPS_MAGIC;
-    groups->n_groups = flush->n_groups;
-    groups->flags = flags;
-    groups->sequence = flush->name.sequence;
-    groups->salt = file->salt;
-    if (flush->n_groups > 0) {
-        memcpy(groups + 1, flush->groups, flush->n_groups * sizeof(flush->groups[0]));
+    *groups = (struct wal_disk_groups){.magic = WAL_GROUPS_MAGIC,
+                                       .n_groups = frame->n_groups,
+                                       .flags = frame->flags,
+                                       .sequence = frame->sequence,
+                                       .salt = file->salt};
+    if (frame->n_groups > 0) {
+        memcpy(groups + 1, frame->groups, frame->n_groups * sizeof(frame->groups[0]));
     }
     wal_groups_seal(groups);
-    header->magic = WAL_FLUSH_MAGIC;
-    header->version = WAL_FORMAT_VERSION;
-    header->flags = flags;
-    header->n_records = (uint32_t)flush->n_records;
-    header->sequence = flush->name.sequence;
-    header->file_sequence = file->sequence;
-    header->salt = file->salt;
-    header->position = flush->offset;
-    header->prev_sequence = prev.sequence;
-    header->prev_crc = prev.crc;
-    header->n_groups = flush->n_groups;
-    header->length = length;
-    header->file_prev_sequence = file_prev.sequence;
-    header->file_prev_crc = file_prev.crc;
-    header->groups_crc = groups->crc;
+    *header = (struct wal_disk_flush){.magic = WAL_FLUSH_MAGIC,
+                                      .version = WAL_FORMAT_VERSION,
+                                      .flags = frame->flags,
+                                      .n_records = frame->n_records,
+                                      .sequence = frame->sequence,
+                                      .file_sequence = file->sequence,
+                                      .salt = file->salt,
+                                      .position = frame->offset,
+                                      .prev_sequence = frame->prev.sequence,
+                                      .prev_crc = frame->prev.crc,
+                                      .n_groups = frame->n_groups,
+                                      .length = frame->length,
+                                      .file_prev_sequence = frame->file_prev.sequence,
+                                      .file_prev_crc = frame->file_prev.crc,
+                                      .groups_crc = groups->crc};
     wal_flush_seal(header);
-    flush->name.crc = header->crc;
+    return (struct wal_name){frame->sequence, header->crc};
+}
+
+/* The header of @flush and its list of groups come last, because they depend on the records. */
+static void encode_frame(struct wal_flush *flush, uint8_t *to, const struct wal_file *file, struct wal_name prev,
+                         struct wal_name file_prev, uint16_t flags, uint64_t length)
+{
+    struct wal_frame frame = {.offset = flush->offset,
+                              .sequence = flush->name.sequence,
+                              .prev = prev,
+                              .file_prev = file_prev,
+                              .groups = flush->groups,
+                              .n_groups = flush->n_groups,
+                              .n_records = (uint32_t)flush->n_records,
+                              .flags = flags,
+                              .length = length};
+
+    flush->name = wal_encode_frame(to, file, &frame);
 }
 
 static void note_ranges(struct wal *wal, struct wal_file *file)
@@ -537,20 +550,25 @@ void wal_encode_flush(struct wal *wal, const struct wal_plan *plan, uint16_t fla
 
 /* ---- a new file -------------------------------------------------------------------------------------------------- */
 
-static void encode_file_header(const struct wal *wal, const struct wal_file *file, struct wal_name prev, uint8_t *block)
+struct wal_disk_file wal_file_header(const struct wal *wal, const struct wal_file *file, struct wal_name prev)
 {
-    struct wal_disk_file *h = (struct wal_disk_file *)(void *)block;
+    return (struct wal_disk_file){.magic = WAL_FILE_MAGIC,
+                                  .version = file->is_pack || file->allows_packs ? WAL_FILE_VERSION_PACKS : WAL_FORMAT_VERSION,
+                                  .shard = wal->params.shard,
+                                  .uuid = wal->uuid,
+                                  .sequence = file->sequence,
+                                  .generation = file->generation,
+                                  .prev_sequence = prev.sequence,
+                                  .prev_crc = prev.crc,
+                                  .renames_tocs = 1};
+}
 
-    memset(block, 0, WAL_BLOCK_SIZE);
-    h->magic = WAL_FILE_MAGIC;
-    h->version = WAL_FORMAT_VERSION;
-    h->shard = wal->params.shard;
-    h->uuid = wal->uuid;
-    h->sequence = file->sequence;
-    h->generation = file->generation;
-    h->prev_sequence = prev.sequence;
-    h->prev_crc = prev.crc;
-    h->renames_tocs = 1;
+static void encode_file_header(const struct wal *wal, struct wal_file *file, struct wal_name prev, uint8_t *block)
+{
+    struct wal_disk_file *h = memset(block, 0, WAL_BLOCK_SIZE);
+
+    file->allows_packs = wal_allows_packs(wal);
+    *h = wal_file_header(wal, file, prev);
     wal_file_seal_header(h);
 }
 

@@ -29,6 +29,22 @@ size_t wal_checkpoint_size(size_t n_files, size_t n_groups); /* in whole blocks 
  * Errors: ERR_NOMEM. */
 int wal_encode_begin(struct wal *wal, struct wal_file *file, uint64_t sequence, struct wal_name prev) MUST_USE;
 
+/* What the header of a flush says. */
+struct wal_frame {
+    uint64_t offset;
+    uint64_t sequence;
+    struct wal_name prev;
+    struct wal_name file_prev; /* only in the copy of a checkpoint */
+    const struct wal_disk_group *groups;
+    uint32_t n_groups;
+    uint32_t n_records;
+    uint16_t flags;
+    uint64_t length;
+};
+/* Write the header of a flush and its list of groups to @to, and return its name. These two work on any thread. */
+struct wal_name wal_encode_frame(uint8_t *to, const struct wal_file *file, const struct wal_frame *frame);
+struct wal_disk_file wal_file_header(const struct wal *wal, const struct wal_file *file, struct wal_name prev); /* unsealed */
+
 /* Write the record's header and the entry's header; returns their size. */
 size_t wal_put_entry_header(uint8_t *to, uint32_t seed, uint8_t kind, const struct wal_group *g,
                             const struct entry *entry);

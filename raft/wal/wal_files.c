@@ -14,6 +14,24 @@ void wal_path(const struct wal *wal, const char *kind, uint64_t sequence, char p
     (void)n;
 }
 
+void wal_file_path(const struct wal *wal, const struct wal_file *file, char path[ENV_PATH_MAX])
+{
+    wal_path(wal, file->is_pack ? "pack" : "wal", file->sequence, path);
+}
+
+uint64_t wal_next_sequence(struct wal *wal)
+{
+    wal->file_sequence_last += WAL_SEQUENCE_STEP;
+    return wal->file_sequence_last;
+}
+
+void wal_file_end_early(struct wal *wal)
+{
+    wal->current->ends_early = true;
+    wal->closed_off = false;
+    env_timer_start(wal->env, &wal->closing_timer, WAL_CLOSING_DELAY_MS);
+}
+
 int wal_write_whole(const struct wal *wal, const char *path, void *data, size_t size, uint64_t copy_at)
 {
     struct iovec iov = {data, size};
@@ -77,6 +95,8 @@ int wal_file_add_at(struct wal *wal, struct wal_file *file, uint32_t slot)
     assert(wal->slots[slot] == NULL && file->slot == UINT32_MAX);
     wal->slots[slot] = file;
     file->slot = slot;
+    wal->stats.files++;
+    wal->stats.packs += file->is_pack;
     return 0;
 }
 
@@ -84,6 +104,10 @@ void wal_file_remove(struct wal *wal, struct wal_file *file)
 {
     assert(wal->slots[file->slot] == file && file->live_entries == 0 && file->pins == 0);
     wal->slots[file->slot] = NULL;
+    wal->stats.files--;
+    wal->stats.packs -= file->is_pack;
+    wal->account.dead_bytes -= file->dead_bytes;
+    wal->account.packable_bytes -= file->packable_bytes;
     wal->slot_free = file->slot < wal->slot_free ? file->slot : wal->slot_free;
     file->slot = UINT32_MAX;
 }
@@ -141,7 +165,10 @@ bool wal_file_stays_open(const struct wal *wal, const struct wal_file *file)
 {
     uint32_t n_max = wal->params.tuning.open_files_max;
 
-    return n_max == 0 || file->sequence + n_max > wal->current->sequence;
+    if (file->is_pack) {
+        return false;
+    }
+    return n_max == 0 || wal_file_number(file->sequence) + n_max > wal_file_number(wal->current->sequence);
 }
 
 int wal_file_borrow(const struct wal *wal, const struct wal_file *file, struct env_file **out)
@@ -152,7 +179,7 @@ int wal_file_borrow(const struct wal *wal, const struct wal_file *file, struct e
         *out = file->file;
         return 0;
     }
-    wal_path(wal, "wal", file->sequence, path);
+    wal_file_path(wal, file, path);
     int rv = env_file_open(wal->env, path, ENV_OPEN_READ, out);
     if (rv == ERR_BUSY || rv == ERR_NOMEM) {
         return ERR_NOMEM;
@@ -167,6 +194,21 @@ void wal_file_return(const struct wal *wal, const struct wal_file *file, struct 
     }
 }
 
+int wal_file_read_blocks(const struct wal *wal, const struct wal_file *file, void *to, size_t size, uint64_t offset)
+{
+    char path[ENV_PATH_MAX];
+    struct env_file *handle;
+    size_t n = 0;
+
+    wal_file_path(wal, file, path);
+    int rv = env_file_open(wal->env, path, ENV_OPEN_READ | (wal->params.tuning.direct ? ENV_OPEN_DIRECT : 0), &handle);
+    if (rv == 0) {
+        rv = env_file_read(wal->env, handle, to, size, offset, &n);
+        env_file_close(wal->env, handle);
+    }
+    return rv == 0 && n < size ? ERR_CORRUPT : rv;
+}
+
 void wal_file_unpin(struct wal *wal, struct wal_file *file)
 {
     assert(file->pins > 0);
@@ -175,31 +217,18 @@ void wal_file_unpin(struct wal *wal, struct wal_file *file)
     }
 }
 
-static void drop_written(struct wal_write *write)
-{
-    free(write);
-}
-
 /* Queue a DROP record for @file, which has no live entry left. It has nothing else that matters, because the newest
  * state of every group is in the current file's checkpoint. The records that made its entries dead are already queued
  * or written, so they are in the log before this one. */
 static void drop_start(struct wal *wal, struct wal_file *file)
 {
-    struct wal_write *write;
-
     if (MUTANT(RECYCLE_BEFORE_DROP)) {
         file->state = WAL_FILE_DROPPED;
         wal->reclaim_due = true;
         return;
     }
-    write = calloc(1, sizeof(*write));
-    if (write == NULL) {
-        return; /* tried again when another entry dies, or at the next tick */
-    }
     file->state = WAL_FILE_DROPPING;
-    write->done = drop_written;
-    wal_write_impl(write)->value = file->slot;
-    wal_enqueue(wal, write, WAL_OP_DROP);
+    wal_enqueue_own(wal, WAL_OP_DROP, file->slot);
 }
 
 void wal_dropped(struct wal *wal, struct wal_file *file)
@@ -225,6 +254,9 @@ void wal_reclaim(struct wal *wal)
             env_file_close(wal->env, file->file);
             file->file = NULL;
         }
+        if (file->is_filling) {
+            continue;
+        }
         if (file->state == WAL_FILE_SEALED && file->live_entries == 0 && !file->carrying && !wal->closing) {
             drop_start(wal, file);
         } else if (file->state == WAL_FILE_DROPPED && file->pins == 0) {
@@ -235,4 +267,5 @@ void wal_reclaim(struct wal *wal)
             wal_toc_save(wal, file);
         }
     }
+    wal_sample_step(wal);
 }

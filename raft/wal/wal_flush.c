@@ -73,6 +73,7 @@ static void switch_complete(struct wal *wal)
         wal->current->state = WAL_FILE_SEALED;
         wal->current->closed_ms = env_now_ms(wal->env);
         wal->paging.files_unsaved++;
+        wal_file_recount(wal, wal->current);
     }
     wal->current = wal->flush.file;
     wal->file_took_ns = env_now_ns(wal->env) - wal->switched_ns;
@@ -242,7 +243,7 @@ static void flush_next(struct wal *wal, uint16_t flags, bool may_inline)
 
     if (drop_bytes > 0) {
         room = limit = drop_bytes; /* also from the kept end: this frees the file that the rest waits for */
-    } else if ((!fresh && too_little_room(wal, room)) || ((file->rotten || wal_is_purged(wal, file->sequence)) && wal->next != NULL)) {
+    } else if ((!fresh && too_little_room(wal, room)) || ((file->ends_early || wal_is_purged(wal, file->sequence)) && wal->next != NULL)) {
         switch_start(wal);
         return;
     }
@@ -268,7 +269,7 @@ static void flush_next(struct wal *wal, uint16_t flags, bool may_inline)
 
 void wal_flush_start(struct wal *wal, bool may_inline)
 {
-    if (wal->flush.running || wal->n_eager == 0 || wal_carry_delays_flush(wal) || !wal_pace_admits(wal)) {
+    if (wal->flush.running || wal->n_eager == 0 || !wal_pace_admits(wal)) {
         return;
     }
     flush_next(wal, 0, may_inline);

@@ -32,7 +32,7 @@ int wal_file_check_header(const void *block, struct wal_disk_file *out)
     if (h.magic != WAL_FILE_MAGIC || h.crc != crc32c(0, &h, offsetof(struct wal_disk_file, crc))) {
         return ERR_CORRUPT;
     }
-    if (h.version != WAL_FORMAT_VERSION) {
+    if (h.version != WAL_FORMAT_VERSION && h.version != WAL_FILE_VERSION_PACKS) {
         return ERR_VERSION;
     }
     if (h.prev_sequence >= WAL_SEQUENCE_MAX) {
@@ -140,7 +140,12 @@ static bool length_allowed(const struct wal_disk_record *r)
         return r->length >= sizeof(struct uuid) &&
                (r->length - sizeof(struct uuid)) % sizeof(struct wal_disk_live) == 0;
     case WAL_DROP:
+    case WAL_PACKED:
         return r->length == sizeof(uint64_t);
+    case WAL_RUN:
+        return r->length >= sizeof(struct wal_disk_run);
+    case WAL_CONTENTS:
+        return true;
     default:
         return false;
     }
@@ -159,9 +164,26 @@ int wal_record_check(const uint8_t *data, size_t size, uint32_t seed, struct wal
         return ERR_CORRUPT;
     }
     covered = wal_kind_has_entry(r.kind) ? ENTRY_HEADER_SIZE : r.length;
-    if (r.crc != record_crc(data, seed, covered)) {
+    if (r.kind == WAL_RUN) {
+        struct wal_disk_run run;
+        memcpy(&run, data + sizeof(r), sizeof(run));
+        covered = wal_run_head_bytes(&run);
+    }
+    if (covered > r.length || r.crc != record_crc(data, seed, covered)) {
         return ERR_CORRUPT;
     }
     *out = r;
     return 0;
+}
+
+bool wal_run_is_intact(const uint8_t *data)
+{
+    struct wal_disk_record record;
+    struct wal_disk_run run;
+
+    memcpy(&record, data, sizeof(record));
+    memcpy(&run, data + sizeof(record), sizeof(run));
+    uint64_t head_bytes = wal_run_head_bytes(&run);
+
+    return crc32c(0, data + sizeof(record) + head_bytes, record.length - head_bytes) == run.body_crc;
 }

@@ -22,6 +22,9 @@
 static_assert(__BYTE_ORDER__ == __ORDER_LITTLE_ENDIAN__, "the structs below are the disk's");
 
 #define WAL_FORMAT_VERSION 2 /* in version 1 a record's checksum did not cover the entry's header */
+/* In the header of a pack, and of the files of a log that may have packs. An older program refuses these files, where it
+ * would otherwise take the packs for lost. */
+#define WAL_FILE_VERSION_PACKS 3
 #define WAL_FILE_MAGIC 0x31304c41574e5243ull   /* "CRNWAL01" */
 #define WAL_FLUSH_MAGIC 0x3130485346574e43ull  /* "CNWFSH01" */
 #define WAL_GROUPS_MAGIC 0x53505247u           /* "GRPS" */
@@ -30,6 +33,14 @@ static_assert(__BYTE_ORDER__ == __ORDER_LITTLE_ENDIAN__, "the structs below are 
 struct wal_name {
     uint64_t sequence; /* 0: before the first */
     uint32_t crc;
+};
+
+/* What only the header of a pack has. */
+struct wal_disk_pack {
+    uint64_t end_sequence; /* its last flush, ... */
+    uint32_t end_crc;
+    uint32_t scattered;         /* 1: it is to be merged with others */
+    uint64_t contents_position; /* ... which is here */
 };
 
 struct wal_disk_file {
@@ -42,7 +53,8 @@ struct wal_disk_file {
     uint64_t prev_sequence; /* the last valid flush of the previous file; replay of that file stops there */
     uint32_t prev_crc;
     uint32_t renames_tocs; /* 1: its writer leaves no unfinished table of contents */
-    uint64_t reserved2[7];
+    struct wal_disk_pack pack;
+    uint64_t reserved2[4];
     uint32_t reserved3;
     uint32_t crc; /* of everything before it */
 };
@@ -51,7 +63,8 @@ static_assert(sizeof(struct wal_disk_file) == 128 && offsetof(struct wal_disk_fi
 enum wal_flush_flags {
     WAL_FLUSH_CHECKPOINT = 1, /* the state of all groups: the first flush of each file, and its copy */
     WAL_FLUSH_CLOSING = 2,    /* empty; only proves that the flush before it was complete */
-    WAL_FLUSH_COPIED = 4      /* on the first flush: the next one is its copy. Files of older versions have no copy */
+    WAL_FLUSH_COPIED = 4,     /* on the first flush: the next one is its copy. Files of older versions have no copy */
+    WAL_FLUSH_CONTENTS = 8    /* the last one of a pack */
 };
 
 struct wal_disk_flush {
@@ -105,7 +118,10 @@ enum wal_record_kind {
     WAL_STATE = 8,      /* of the checkpoint */
     WAL_FORGET = 9,     /* the tombstone is no longer needed; no body */
     WAL_FILES = 10,     /* of the checkpoint: the log's uuid, then a wal_disk_live for each file that counts */
-    WAL_DROP = 11       /* a file no longer counts; the body is its sequence */
+    WAL_DROP = 11,      /* a file no longer counts; the body is its sequence */
+    WAL_PACKED = 12,    /* a pack exists, so a start notices its loss; the body is its sequence */
+    WAL_RUN = 13,       /* this and the next kind are only in packs */
+    WAL_CONTENTS = 14
 };
 
 struct wal_disk_record {
@@ -146,6 +162,29 @@ struct wal_disk_live {
     uint32_t damages; /* corrupt places that recovery has handled by marking their groups */
 };
 static_assert(sizeof(struct wal_disk_live) == 24, "on disk");
+
+/* ---- packs ------------------------------------------------------------------------------------------------------
+ *
+ *   pack-<sequence>.log = header block | flushes of runs | a flush with one CONTENTS record
+ *   run      = local header | wal_disk_run | table | zeros up to the next 8 bytes | body
+ *   table    = for each entry, a varint with its length and kind, and its term if that differs from the one before
+ *   body     = the payloads, and then each entry's time, offset and checksum: as one zstd frame, or as they are
+ *   CONTENTS = all runs again, without their bodies
+ *
+ * A run has consecutive entries of one group. Its record's checksum covers everything before the body. */
+
+enum wal_codec_kind { WAL_CODEC_NONE, WAL_CODEC_ZSTD };
+
+struct wal_disk_run {
+    uint64_t first;    /* index */
+    uint32_t position; /* of its local header */
+    uint32_t n;
+    uint32_t table_bytes;
+    uint32_t plain_bytes; /* of the body before compression */
+    uint32_t body_crc;    /* of the stored bytes, for the scrub, and for what the entries' own checksums leave out */
+    uint32_t codec;       /* enum wal_codec_kind */
+};
+static_assert(sizeof(struct wal_disk_run) == 32, "on disk");
 
 /* ---- the table of contents of a closed file ----------------------------------------------------------------------
  *
@@ -222,7 +261,10 @@ struct wal_disk_closed {
     uint64_t live_bytes;
     uint64_t live_entries;
     uint32_t slot; /* its name in packed items */
-    uint32_t scattered;
+    uint32_t scattered : 1;
+    uint32_t is_sampled : 1; /* these three are as in struct wal_file */
+    uint32_t awaits_packing : 1;
+    uint32_t sampled_blocks : 29;
 };
 static_assert(sizeof(struct wal_disk_closed) == 56, "on disk");
 
@@ -244,7 +286,8 @@ struct wal_disk_page {
     uint32_t crc;
     uint32_t length;  /* of an average entry */
     uint32_t n_terms; /* pairs of term and last index follow */
-    uint32_t has_change;
+    uint32_t has_change : 1;
+    uint32_t saved : 31; /* bytes, by packing an average entry */
 };
 static_assert(sizeof(struct wal_disk_page) == 48, "on disk");
 
@@ -291,6 +334,12 @@ static inline uint64_t wal_entry_size(uint32_t payload)
     return wal_record_size(ENTRY_HEADER_SIZE + (uint64_t)payload);
 }
 
+/* Of a run, between its local header and its body. */
+static inline uint64_t wal_run_head_bytes(const struct wal_disk_run *run)
+{
+    return sizeof(*run) + wal_round_up(run->table_bytes, WAL_RECORD_ALIGN);
+}
+
 static inline bool wal_kind_has_entry(uint8_t kind)
 {
     return kind == WAL_APPEND || kind == WAL_COPY;
@@ -323,9 +372,11 @@ int wal_groups_check(const uint8_t *data, size_t size, uint64_t salt, struct wal
 uint32_t wal_record_seed(uint64_t salt);
 /* @covered: how many bytes after the header the checksum covers; they must follow it in memory. */
 void wal_record_seal(struct wal_disk_record *record, uint32_t seed, size_t covered);
-/* Check a record in @size bytes: its header, its entry header or body, and that its length fits. The payload is not
- * checked.
+/* Check a record in @size bytes: its header, its entry header or body, and that its length fits. The payload of an
+ * entry and the body of a run are not checked.
  * Errors: ERR_CORRUPT. */
 int wal_record_check(const uint8_t *data, size_t size, uint32_t seed, struct wal_disk_record *out) MUST_USE;
+/* Whether the body of a run, whose record has passed that check, has the right checksum. */
+bool wal_run_is_intact(const uint8_t *data);
 
 #endif

@@ -44,7 +44,7 @@ static void copy_record(void *data, const struct wal_disk_record *record, const 
     at = tail->buf->data + (body - tail->from);
     tail->status = entry_decode(at, tail->buf, at + ENTRY_HEADER_SIZE, &entry);
     if (tail->status == 0) {
-        tail->status = wal_copy_start(g, &entry, &from, 1, WAL_COPY_CARRIES, NULL, NULL);
+        tail->status = wal_copy_start(g, &entry, &from, 1, NULL, NULL);
         entry_release(entry);
     }
 }
@@ -138,7 +138,7 @@ static int open_fresh(struct wal *wal, const char *path, struct wal_file *file)
 /* A ready file, or the one that was prepared as the next. */
 static bool is_unused(const struct recover *r, size_t i)
 {
-    return r->found[i].ready || (i > r->base && r->found[i].examined && !r->found[i].identity.known);
+    return r->found[i].ready || (i > r->base && !r->found[i].is_pack && r->found[i].examined && !r->found[i].identity.known);
 }
 
 /* The bytes at the end of the last file that it can give up. */
@@ -315,7 +315,7 @@ int wal_fresh_begin(struct recover *r, bool is_new)
         }
         forget_empty(r);
     }
-    wal->current = wal_file_new(++wal->file_sequence_last, wal_file_size_due(wal));
+    wal->current = wal_file_new(wal_next_sequence(wal), wal_file_size_due(wal));
     if (wal->current == NULL || wal_file_add(wal, wal->current) != 0) {
         return wal_recover_fail(r, ERR_NOMEM, "begin a file", wal->file_sequence_last);
     }
@@ -346,8 +346,8 @@ static bool side_counts(const struct recover *r, const struct side_file *side)
 {
     const struct found *f = wal_recover_find(r, side->sequence);
 
-    if (side->is_toc) {
-        return f != NULL && f->file != NULL;
+    if (side->kind != SIDE_PAGES) {
+        return side->kind == SIDE_TOC && f != NULL && f->file != NULL;
     }
     list_for_each (node, &r->wal->paging.files) {
         if (list_entry(node, struct wal_page_file, link)->sequence == side->sequence) {
@@ -357,7 +357,7 @@ static bool side_counts(const struct recover *r, const struct side_file *side)
     return false;
 }
 
-/* Delete the tables of contents and the parts of the index that do not count any more. */
+/* Delete unfinished packs, and the tables of contents and parts of the index that do not count any more. */
 static bool delete_sides(struct recover *r)
 {
     char path[ENV_PATH_MAX];
@@ -365,7 +365,7 @@ static bool delete_sides(struct recover *r)
 
     for (size_t i = 0; i < r->n_sides; i++) {
         if (!side_counts(r, &r->sides[i])) {
-            wal_path(r->wal, r->sides[i].is_toc ? "toc" : "pages", r->sides[i].sequence, path);
+            wal_path(r->wal, side_names[r->sides[i].kind], r->sides[i].sequence, path);
             changed = env_path_unlink(r->wal->env, path) == 0 || changed;
         }
     }
@@ -392,9 +392,10 @@ void wal_fresh_tidy_up(struct recover *r)
         }
         /* I7: old files are given up only when the fresh one is durable. */
         assert(wal->current->synced_end == wal->current->end);
-        wal_path(wal, f->ready ? "ready" : "wal", f->sequence, from);
+        const char *kind = f->is_pack ? "pack" : "wal";
+        wal_path(wal, f->ready ? "ready" : kind, f->sequence, from);
         wal_path(wal, "ready", f->sequence, to);
-        if (wal->n_ready < wal_ready_max(wal) && env_file_open(wal->env, from, ENV_OPEN_READ, &file) == 0) {
+        if (!f->is_pack && wal->n_ready < wal_ready_max(wal) && env_file_open(wal->env, from, ENV_OPEN_READ, &file) == 0) {
             if (!env_file_is_reusable(wal->env, file) || env_file_size(wal->env, file, &size) != 0) {
                 size = 0;
             }

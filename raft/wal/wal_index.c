@@ -21,12 +21,17 @@ bool wal_grow(void **items, size_t n, size_t *capacity, size_t size)
     return p != NULL;
 }
 
-void wal_bytes_put(struct wal_bytes *to, const void *data, size_t size)
+bool wal_bytes_reserve(struct wal_bytes *to, size_t size)
 {
     while (!to->has_failed && to->size + size > to->capacity) {
         to->has_failed = !wal_grow((void **)&to->data, to->capacity, &to->capacity, 1);
     }
-    if (!to->has_failed && size > 0) {
+    return !to->has_failed;
+}
+
+void wal_bytes_put(struct wal_bytes *to, const void *data, size_t size)
+{
+    if (wal_bytes_reserve(to, size) && size > 0) {
         memcpy(to->data + to->size, data, size);
         to->size += size;
     }
@@ -158,6 +163,28 @@ int wal_index_put(struct wal_index *index, uint64_t i, const struct wal_item *it
         page->file_max = file > page->file_max ? file : page->file_max;
     }
     return 0;
+}
+
+void wal_index_count_saved(struct wal_index *index, uint64_t i, uint64_t more_bytes, uint64_t less_bytes)
+{
+    struct wal_page *page = *wal_index_page(index, i);
+
+    if (less_bytes > page->saved_bytes) {
+        less_bytes = page->saved_bytes;
+    }
+    page->saved_bytes += more_bytes - less_bytes;
+    index->saved_bytes += more_bytes - less_bytes;
+}
+
+int wal_index_move(struct wal_index *index, uint64_t i, const struct wal_item *item)
+{
+    uint64_t saved_before = wal_item_saved_bytes(wal_index_at(index, i));
+    int rv = wal_index_put(index, i, item);
+
+    if (rv == 0) {
+        wal_index_count_saved(index, i, wal_item_saved_bytes(item), saved_before);
+    }
+    return rv;
 }
 
 static int add_pages(struct wal_index *index, uint64_t last)

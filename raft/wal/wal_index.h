@@ -15,11 +15,45 @@
 
 struct wal_item {
     uint64_t term;
-    uint32_t length;
-    uint32_t file;     /* slot, or WAL_AT_* */
-    uint32_t position; /* of the record's local header in the file */
-    uint8_t kind;
+    uint32_t length : 25;
+    uint32_t kind : 7;
+    uint32_t file;             /* slot, or WAL_AT_* */
+    uint32_t position;         /* of the local header of its record, or of its run */
+    uint32_t run_units : 22;   /* the size of that run, in WAL_RECORD_ALIGN bytes */
+    uint32_t run_entries : 10; /* 0: the entry has a record of its own */
 };
+static_assert(sizeof(struct wal_item) == 24, "each group has an open chunk of them");
+
+/* The bytes that have to be read for the entry. */
+static inline uint64_t wal_item_read_bytes(const struct wal_item *item)
+{
+    return item->run_entries > 0 ? (uint64_t)item->run_units * WAL_RECORD_ALIGN : WAL_ENTRY_OVERHEAD + item->length;
+}
+
+/* What the entry takes in its file. Those of a run share it equally, and its head in the pack's contents too. */
+static inline uint64_t wal_item_bytes(const struct wal_item *item)
+{
+    static constexpr uint64_t head_bytes = sizeof(struct wal_disk_record) + sizeof(struct wal_disk_run) + 8;
+    static constexpr uint64_t row_bytes = 2;
+
+    if (item->run_entries == 0) {
+        return wal_entry_size(item->length);
+    }
+    return row_bytes + ((wal_item_read_bytes(item) + head_bytes + item->run_entries - 1) / item->run_entries);
+}
+
+/* See wal_group_saved_bytes(). */
+static inline uint64_t wal_item_saved_bytes(const struct wal_item *item)
+{
+    uint64_t plain_bytes = ENTRY_HEADER_SIZE + (uint64_t)item->length;
+
+    return item->run_entries > 0 && plain_bytes > wal_item_bytes(item) ? plain_bytes - wal_item_bytes(item) : 0;
+}
+
+static inline bool wal_items_share_run(const struct wal_item *a, const struct wal_item *b)
+{
+    return a->run_entries > 0 && a->file == b->file && a->position == b->position;
+}
 
 /* Items that are in closed files are packed. One of the two is set; if neither is, the chunk has only holes. */
 struct wal_chunk {
@@ -27,7 +61,7 @@ struct wal_chunk {
     uint8_t *packed; /* u16: size of the rest */
 };
 
-#define WAL_PACKED_CHUNK_MAX (2 + WAL_CHUNK_ITEMS * (1 + 4 + 8 + 1 + 2 * UVARINT32_SIZE_MAX))
+#define WAL_PACKED_CHUNK_MAX (2 + WAL_CHUNK_ITEMS * (1 + 4 + 8 + 1 + 3 * UVARINT32_SIZE_MAX))
 #define WAL_PACKED_PAGE_MAX (WAL_PAGE_CHUNKS * WAL_PACKED_CHUNK_MAX)
 
 /* A file pages-<sequence>.log: packed pages, and from @copy_at on the same again. */
@@ -60,6 +94,7 @@ struct wal_page {
     struct wal_chunk *chunks; /* WAL_PAGE_CHUNKS; NULL: the page is only on disk */
     uint64_t file_min;        /* the files with its entries have sequences from here ... */
     uint64_t file_max;        /* ... to here */
+    uint64_t saved_bytes;     /* by packing its entries; an estimate once some have died while it was only on disk */
     struct wal_page_place place;
     struct list link; /* while it is in memory: in wal_paging.loaded if it has a place, else in wal_paging.unplaced */
     struct wal_term_run *terms;
@@ -73,7 +108,8 @@ struct wal_index {
     size_t count;
     size_t capacity;
     uint64_t first;
-    uint64_t last; /* first - 1: empty */
+    uint64_t last;        /* first - 1: empty */
+    uint64_t saved_bytes; /* of its pages */
 };
 
 /* What all indexes of a log share. */
@@ -126,6 +162,10 @@ struct wal_page **wal_index_page(const struct wal_index *index, uint64_t i); /* 
 uint64_t wal_page_last(const struct wal *wal, uint64_t i); /* the last entry that the page of entry @i has room for */
 /* Replace the item of a kept entry. Errors: ERR_NOMEM, which cannot happen unless it is in a closed file. */
 int wal_index_put(struct wal_index *index, uint64_t i, const struct wal_item *item) MUST_USE;
+/* The same for an entry that gets another place, or its first one in recovery. It keeps saved_bytes right. */
+int wal_index_move(struct wal_index *index, uint64_t i, const struct wal_item *item) MUST_USE;
+/* The saved_bytes of the page of entry @i, and so of @index, rise by @more_bytes and fall by @less_bytes. */
+void wal_index_count_saved(struct wal_index *index, uint64_t i, uint64_t more_bytes, uint64_t less_bytes);
 int wal_index_extend(struct wal_index *index, uint64_t last) MUST_USE; /* adds holes. Errors: ERR_NOMEM */
 /* Add @n entries that are only in memory, after the last one. Errors: ERR_NOMEM */
 int wal_index_append(struct wal_index *index, struct entry *const *entries, uint32_t n) MUST_USE;

@@ -8,7 +8,6 @@
 
 #include "raft/wal/wal.h"
 #include "raft/wal/wal_budget.h"
-#include "raft/wal/wal_coalesce.h"
 #include "raft/wal/wal_format.h"
 #include "raft/wal/wal_fresh.h"
 #include "raft/wal/wal_index.h"
@@ -25,7 +24,6 @@ struct wal_recent {
     struct entry **ring;
     size_t capacity;
     uint64_t first; /* above the index's last: it has no entries */
-    uint64_t evicted_end; /* the entries before it have left the eviction queues, and stay only while they wait */
 };
 
 /* The state of a group at some point of the log. */
@@ -62,7 +60,8 @@ struct wal_group {
     struct wal_state logged; /* after the records that are encoded so far */
     struct wal_index index;
     struct wal_recent recent;
-    struct wal_waiting waiting;
+    uint64_t lifetime_ms;    /* wal_group_set_lifetime() */
+    uint32_t plain_runs;     /* so many of its next runs are not compressed, because that has not paid */
     uint32_t refs;           /* held by the table, the stream, queued writes, and the cache's fifo */
     uint64_t n_unsynced;     /* entries in its incomplete appends: at most so many of the newest are not durable */
     uint64_t flush_id;       /* the last flush that lists the group ... */
@@ -88,6 +87,7 @@ struct wal_bytes {
     size_t capacity;
     bool has_failed; /* for lack of memory */
 };
+bool wal_bytes_reserve(struct wal_bytes *to, size_t size); /* room for so many more. False: it has failed */
 void wal_bytes_put(struct wal_bytes *to, const void *data, size_t size);
 
 int wal_recent_push(struct wal_recent *recent, uint64_t last, struct entry *entry) MUST_USE; /* takes a reference */
@@ -133,8 +133,9 @@ struct wal_toc {
     struct wal_owner *owners;
     size_t n_owners;
     size_t owners_capacity;
-    uint64_t runs;   /* of entries of one group that follow each other */
-    uint64_t copied_bytes;
+    uint64_t run_bytes;  /* of the last run: batches of one group that follow each other */
+    uint32_t run_owner;
+    uint32_t short_runs; /* before that one */
     bool incomplete; /* there was no memory: the next start reads the file */
 };
 
@@ -155,13 +156,20 @@ struct wal_file {
     struct wal_name last; /* its last flush */
     uint32_t damages;    /* corrupt places that recovery has handled */
     bool new_damage;     /* recovery found new ones */
-    bool carrying;       /* the cleaner empties it */
-    bool scattered;      /* each group's entries lie in short runs, as they were appended */
-    uint32_t skipped_runs; /* that were not coalesced for lack of bandwidth or space; 0 after a start */
+    bool is_pack;        /* otherwise it is a log file */
+    bool allows_packs;   /* its header has WAL_FILE_VERSION_PACKS */
+    bool ends_early;     /* wal_file_end_early() */
+    bool carrying;       /* the cleaner moves its entries out */
+    bool is_filling;     /* a new pack, to which the index is being switched */
+    bool scattered;      /* it has short runs, or is a small pack that was never merged */
+    bool is_sampled;     /* it was decided whether packing pays: */
+    bool awaits_packing;
+    uint64_t sampled_bytes; /* what all its content would take compressed; 0: not known */
     uint64_t carry_after_ms;
-    uint64_t carried_bytes; /* of the entries that the cleaner has written to it since the log was opened, ... */
-    uint64_t other_bytes;   /* ... and at most those of the others, with the padding of their flushes */
-    uint32_t recopies;      /* how often in a row those entries were carried out of a file in which little had died */
+    uint64_t written_bytes; /* of the entries that were written to it since the log was opened, ... */
+    uint64_t copied_bytes;  /* ... and of those that the cleaner has written */
+    uint64_t dead_bytes;    /* its part of the account: wal_file_recount() */
+    uint64_t packable_bytes;
     uint64_t closed_ms;  /* or when the log was opened */
     uint64_t live_bytes;
     uint64_t live_entries;
@@ -187,6 +195,7 @@ enum wal_op {
     WAL_OP_FORGET,
     WAL_OP_DAMAGE,
     WAL_OP_REVIVE,
+    WAL_OP_PACKED,
     WAL_OP_DROP
 };
 
@@ -199,7 +208,7 @@ struct wal_write_impl {
     uint8_t op;
     bool head_done;  /* the records before the entries are encoded */
     uint32_t cursor; /* entries encoded */
-    uint64_t value;  /* INSTALL: next index; TRIM: first index; DROP: slot */
+    uint64_t value;  /* INSTALL: next index; TRIM: first index; DROP: slot; PACKED: sequence */
     uint64_t founder;
 };
 static_assert(sizeof(struct wal_write_impl) <= sizeof(((struct wal_write *)0)->impl), "wal_write.impl is too small");
@@ -215,14 +224,8 @@ struct wal_move {
     struct wal_item to; /* WAL_AT_NONE: not written (yet) */
 };
 
-enum wal_copy_reason {
-    WAL_COPY_CARRIES,  /* the old file is to be dropped, or was not durable */
-    WAL_COPY_COALESCES /* wal_coalesce.h */
-};
-
 struct wal_copy {
     struct wal_write write;
-    enum wal_copy_reason reason;
     struct wal *wal;
     void (*done)(void *data);
     void *data;
@@ -278,12 +281,81 @@ struct wal_fifo {
     uint64_t cost; /* of its items */
 };
 
-/* Goes through the live entries of the cleaner's files. It begins zeroed. */
+/* Goes through the live entries of the cleaner's files, and finds each once. */
 struct wal_walk {
-    uint64_t group;
-    uint64_t index; /* the next one to look at */
-    bool done;
-    uint32_t step_bytes; /* at most; 0: WAL_CARRY_BYTES */
+    struct wal_group *group; /* NULL: it is done */
+    uint64_t index;          /* the next one to look at; 0: the group's first */
+    bool has_found;          /* in this group */
+    bool only_small;         /* it skips the groups whose first entries are long runs by themselves */
+};
+
+/* Consecutive entries of one page of the index, which the cleaner has read. */
+struct wal_piece {
+    struct wal *wal;
+    struct wal_group *group; /* holds a reference */
+    struct wal_owner owner;
+    uint64_t lifetime_ms;
+    uint32_t plain_runs; /* as in the group */
+    bool is_short;       /* it is all that the move has of the group, and too little for a long run */
+    struct entry **entries;
+    struct wal_item *items; /* where they were read */
+    uint32_t begin;         /* the entries before it could not be read */
+    uint32_t n;
+};
+
+/* Why the cleaner moves files. */
+enum wal_reason {
+    WAL_MOVE_REPAIRS, /* a damaged file */
+    WAL_MOVE_PURGES,
+    WAL_MOVE_FREES,  /* their dead entries */
+    WAL_MOVE_PACKS,  /* a new file that will shrink */
+    WAL_MOVE_SORTS,  /* the small batches of a new file; its other entries stay */
+    WAL_MOVE_MERGES, /* packs that are small, or have short runs */
+};
+
+struct wal_choice {
+    enum wal_reason reason;
+    struct wal_file *files[WAL_CARRY_FILES_MAX];
+    uint32_t n;
+    uint32_t packs_max; /* that may be open at a time; 0: the entries are copied into the log */
+    uint64_t bytes;     /* that the move is expected to write */
+};
+
+/* The cleaner (wal_carry.c). */
+struct wal_carry {
+    bool active;
+    struct wal_choice choice;    /* the present one, or the last */
+    struct wal_packing *packing; /* NULL: the entries are copied into the log */
+    uint64_t file_min;           /* the sequences of its files */
+    uint64_t file_max;
+    struct wal_walk walk;
+    struct wal_piece pieces[WAL_CARRY_READS_MAX]; /* of the step */
+    uint32_t n_pieces;
+    uint64_t step_bytes; /* their payloads */
+    uint64_t step_ns;    /* when the step began; 0: none has */
+    uint64_t cost_bytes; /* what it has asked of the disk */
+    uint64_t owed_ns;    /* of pauses, which are too short for a timer */
+    uint32_t reads;      /* that are under way */
+    uint32_t copies;
+    bool is_writing; /* the step has read its pieces */
+    struct timer pause;
+    bool was_short; /* the log, in the last turn between moves */
+    bool is_sampling;
+    uint32_t samples; /* of old files, since the last tick */
+};
+
+/* This log's part of the account (wal_account.h). */
+struct wal_account {
+    uint64_t dead_bytes; /* the sums of its files */
+    uint64_t packable_bytes;
+    uint64_t leaving_bytes;      /* of the files that a worker recycles or deletes */
+    uint64_t granted_bytes;      /* in this turn, and not queued yet */
+    uint64_t moving_bytes;       /* that the cleaner has reserved for its packs, ... */
+    uint64_t moved_bytes;        /* ... and has written; their sources are freed when the move ends */
+    uint64_t extract_bytes;      /* wal_keep_room(): the whole write, ... */
+    uint64_t kept_bytes;         /* ... and what lowers the limit */
+    uint64_t others_total_bytes; /* of the directory's other logs, when wal.disk_free was set */
+    struct wal_usage published;  /* its part of the sums in params.budget */
 };
 
 /* Replacing all files up to a mark (wal_purge.h). */
@@ -295,12 +367,8 @@ struct wal_purging {
     uint64_t watch;   /* counts the calls of wal_purge_watch() */
     bool defers_cleaning; /* these two: wal_purge_expect() */
     bool avoids_reuse;
-    uint64_t wanted_used_bytes; /* these two: wal_make_room() */
-    uint64_t wanted_until_ms;
     uint64_t end_ms;  /* when they should be gone; 0: the owner has not said it since the start */
     uint64_t file_ms; /* when the cleaner last took one */
-    uint64_t step_ms; /* when its last step began; 0: the pause after it has begun too */
-    uint64_t append_ms; /* the last tick that followed an append */
     bool working; /* a worker stores the mark, or searches the directory */
     bool failed;  /* the search has failed the last time */
 };
@@ -345,17 +413,16 @@ struct wal {
     bool started; /* its first turn has begun; no work starts earlier, so a start that fails can drop everything */
     bool reclaim_due;
     bool carry_due; /* there may be a file to carry forward */
-    uint64_t file_sequence_last; /* the highest ever used in a file name */
+    bool had_packs; /* they were allowed before this start */
+    uint64_t file_sequence_last;  /* the highest ever used in a file name */
+    uint64_t pack_sequence_last;  /* ... and for a pack since the start */
+    uint64_t file_sequence_first; /* of the file that the start has made */
     uint64_t ready[WAL_READY_FILES_MAX];
     uint32_t n_ready;
     uint32_t ready_coming; /* files being renamed or filled */
     uint64_t disk_free; /* at the last check */
-    uint64_t others_total_bytes; /* of the directory's other logs, at that time */
+    struct wal_account account;
     struct wal_start_needs start_needs; /* only if it is read-only */
-    uint64_t kept_bytes; /* beside the reserve: wal_keep_room() */
-    uint64_t announced_bytes; /* its whole write */
-    uint64_t doubtful_bytes;  /* wal_keep_room_in_doubt() */
-    struct wal_usage published; /* its part of the sums in params.budget */
     struct wal_budget alone;    /* params.budget, if the owner gave none */
     bool sampling;
     uint64_t switched_ns;
@@ -367,27 +434,11 @@ struct wal {
     struct wal_read_cache read_cache;
     struct wal_rereads rereads;
 
-    struct {
-        bool active;
-        bool sorting;
-        bool purging;
-        bool is_full; /* wal_set_full() */
-        bool nearly_full;  /* the log, when files were last chosen */
-        uint32_t steps;    /* that wait for their reads or writes */
-        uint32_t reads;    /* those of them that wait for their reads */
-        uint64_t file_min; /* the sequences of its files */
-        uint64_t file_max;
-        uint64_t round_bytes;    /* of the steps that began since none was under way */
-        uint64_t sort_end_bytes; /* sorting ends when more of the directory is used */
-        uint64_t wasted_bytes;   /* see struct wal_usage; when files were last chosen */
-        uint64_t wait_until_ms;  /* producers wait no longer for a cleaner that has little to free */
-        struct wal_walk walk;
-        struct timer pause; /* between two steps of sorting or purging */
-    } carry;
-    struct wal_coalescing coalescing;
+    struct wal_carry carry;
     struct wal_purging purge;
     uint32_t n_copies;       /* queued or being written */
     uint64_t appended_bytes; /* since the last tick */
+    uint64_t append_ms;      /* the last tick that followed an append */
     bool quiet;              /* little was appended between the last two ticks */
 
     struct {
@@ -421,12 +472,18 @@ struct wal {
     struct wal_stats stats;
 };
 
+static inline bool wal_allows_packs(const struct wal *wal)
+{
+    return wal->had_packs || wal->params.budget->allows_packs;
+}
+
 /* wal.c */
 void wal_hook_run(struct env_hook *hook);
 struct wal_group *wal_group_new(struct wal *wal, uint64_t group, uint64_t replica); /* adds it to the table; NULL: out of memory */
 void wal_group_ref(struct wal_group *g);
 void wal_group_unref(struct wal_group *g);
 void wal_enqueue(struct wal *wal, struct wal_write *write, enum wal_op op);
+void wal_enqueue_own(struct wal *wal, enum wal_op op, uint64_t value); /* a record about a file, which nobody waits for */
 void wal_fatal_nomem(struct wal *wal) __attribute__((noreturn));
 void wal_maybe_closed(struct wal *wal);
 void wal_free(struct wal *wal);
@@ -444,7 +501,6 @@ void wal_group_drop_all(struct wal *wal, struct wal_group *g, uint64_t next);   
 void wal_cache_push(struct wal *wal, struct wal_group *g, const struct entry *entry); /* @entry is already in g->recent */
 void wal_cache_forget(struct wal *wal, struct wal_group *g);
 void wal_cache_evict(struct wal *wal);
-void wal_cache_release_evicted(struct wal *wal, struct wal_group *g); /* those that no longer wait */
 void wal_cache_free(struct wal *wal); /* the eviction queues */
 
 /* wal_direct.c */
@@ -471,10 +527,21 @@ struct wal_job {
 };
 void wal_job_start(struct wal *wal, struct wal_job *job, void (*run)(struct env_work *work),
                    void (*complete)(struct wal_job *job), void (*destroy)(struct wal_job *job));
+/* The same for work that needs only the CPU, and may wait for as long as others use that. */
+void wal_job_start_background(struct wal *wal, struct wal_job *job, void (*run)(struct env_work *work),
+                              void (*complete)(struct wal_job *job), void (*destroy)(struct wal_job *job));
 void wal_jobs_abandon(struct wal *wal);
 
 /* wal_files.c */
 void wal_path(const struct wal *wal, const char *kind, uint64_t sequence, char path[ENV_PATH_MAX]);
+void wal_file_path(const struct wal *wal, const struct wal_file *file, char path[ENV_PATH_MAX]);
+/* Counts the log files, also those of releases whose sequences rose by 1. A pack has about that of its time. */
+static inline uint64_t wal_file_number(uint64_t sequence)
+{
+    return (sequence / WAL_SEQUENCE_STEP) + (sequence % WAL_SEQUENCE_STEP);
+}
+uint64_t wal_next_sequence(struct wal *wal); /* takes one for a log file */
+void wal_file_end_early(struct wal *wal);    /* the next flush goes to the next file, and comes soon */
 /* Make a small, durable file with these bytes; unless @copy_at is 0, they stand there again. On a worker. */
 int wal_write_whole(const struct wal *wal, const char *path, void *data, size_t size, uint64_t copy_at) MUST_USE;
 struct wal_file *wal_file_new(uint64_t sequence, uint64_t size); /* without a slot, not open; NULL: out of memory */
@@ -491,28 +558,51 @@ bool wal_file_stays_open(const struct wal *wal, const struct wal_file *file);
  * Errors: ERR_NOMEM also for lack of descriptors, which must not count as damage; ERR_IO. */
 int wal_file_borrow(const struct wal *wal, const struct wal_file *file, struct env_file **out) MUST_USE;
 void wal_file_return(const struct wal *wal, const struct wal_file *file, struct env_file *handle);
+/* Read whole blocks into aligned memory, past the page cache if the log is written so. On a worker.
+ * Errors: ERR_CORRUPT the file is shorter; those of opening and reading it. */
+int wal_file_read_blocks(const struct wal *wal, const struct wal_file *file, void *to, size_t size, uint64_t offset) MUST_USE;
 void wal_file_unpin(struct wal *wal, struct wal_file *file);
 void wal_reclaim(struct wal *wal);
 void wal_dropped(struct wal *wal, struct wal_file *file);
 
-/* wal_room.c */
-uint64_t wal_file_head_bytes(const struct wal *wal);  /* the header and the checkpoints of the next file */
-uint64_t wal_tail_bytes(uint64_t file_bytes);         /* the end of a file that a large queue leaves unused */
-uint64_t wal_end_for_starts(const struct wal *wal);   /* what is kept of a file that no other can follow */
-uint64_t wal_queue_disk_bytes(const struct wal *wal); /* the space that the queue will take in files */
+/* wal_account.c */
+struct wal_usage wal_own_usage(const struct wal *wal);
+/* Add the log's changes to the sums. Unless @exactly, only if they amount to a step: see WAL_BUDGET_STEP_SHARE. */
+void wal_account_publish(struct wal *wal, bool exactly);
+void wal_set_disk_free(struct wal *wal, uint64_t bytes); /* UINT64_MAX: unknown */
+uint64_t wal_disk_free(const struct wal *wal);           /* less what the other logs have allocated since */
+bool wal_is_allocated(const struct wal *wal, uint64_t more_bytes); /* all files and so much more reach into the reserves */
 
 /* wal_pool.c */
 uint64_t wal_file_size_due(const struct wal *wal); /* of the next new file */
 uint64_t wal_start_bytes(const struct wal *wal);   /* the smallest fresh file, without the copy of the last flush */
+uint64_t wal_file_head_bytes(const struct wal *wal); /* the header and the checkpoints of the next file */
+uint64_t wal_tail_bytes(uint64_t file_bytes);        /* the end of a file that a large queue leaves unused */
+uint64_t wal_usable_bytes(const struct wal *wal, uint64_t file_bytes); /* what a file holds beside these two */
+uint64_t wal_end_for_starts(const struct wal *wal);  /* what is kept of a file that no other can follow */
+uint64_t wal_measure_disk(const struct wal *wal);    /* its free space, on a worker; UINT64_MAX: unknown */
 void wal_prepare_next(struct wal *wal);
 uint32_t wal_ready_max(const struct wal *wal); /* how many files are kept for later */
 void wal_retire(struct wal *wal, struct wal_file *file); /* keep the file for reuse, or delete it */
 void wal_release_ready(struct wal *wal); /* delete files that are kept for reuse, if their space is needed */
 void wal_tick_fire(struct timer *timer);
 
+/* wal_choose.c */
+/* Bring the account up to date with what the cleaner could free of @file now. */
+void wal_file_recount(struct wal *wal, struct wal_file *file);
+void wal_recount_files(struct wal *wal);
+void wal_file_decide_packing(struct wal *wal, struct wal_file *file); /* once, when it is sampled */
+bool wal_space_is_short(const struct wal *wal);                       /* so the cleaner is urgent */
+bool wal_choose(struct wal *wal, struct wal_choice *choice);          /* it has the last one. False: nothing is due */
+void wal_choose_tick(struct wal *wal);
+
+/* wal_sample.c */
+void wal_sample_step(struct wal *wal);
+
 /* wal_carry.c */
-bool wal_carry_delays_flush(struct wal *wal); /* until its round is complete; no other write waits for that */
+void wal_carry_init(struct wal *wal);
 void wal_carry_step(struct wal *wal);
+void wal_carry_free(struct wal *wal);
 
 /* wal_purge.c */
 static inline bool wal_is_purged(const struct wal *wal, uint64_t sequence)
@@ -534,16 +624,17 @@ struct wal_file *wal_purge_next(struct wal *wal); /* the file that the cleaner s
 /* Queue copies of @entries, which are of one page and were read at the places @from. @done may be NULL.
  * Errors: ERR_NOMEM. */
 int wal_copy_start(struct wal_group *g, struct entry *const *entries, const struct wal_item *from, uint32_t n,
-                   enum wal_copy_reason reason, void (*done)(void *data), void *data) MUST_USE;
+                   void (*done)(void *data), void *data) MUST_USE;
 bool wal_copy_counts(const struct wal_copy *copy, uint32_t i); /* the entry was not replaced or trimmed since */
 void wal_copy_settle(struct wal_copy *copy, uint32_t i);       /* it is durable: use the new place */
 void wal_copy_free(struct wal_copy *copy);
 
 /* wal_walk.c */
-/* Find the next live entries: [first, first + n) of one group. False: @walk->done, or ask again in a later turn. */
-bool wal_walk_next(struct wal *wal, struct wal_walk *walk, struct wal_group **out, uint64_t *first, uint32_t *n);
-/* Where it continues. NULL: it has not begun, is done, or must begin again. */
-struct wal_group *wal_walk_group(struct wal *wal, const struct wal_walk *walk);
+/* Find the next live entries: [first, first + n) of @walk->group, with about @bytes_max at most. False: the walk is done,
+ * or ask again in a later turn. */
+bool wal_walk_next(struct wal *wal, struct wal_walk *walk, uint64_t bytes_max, uint64_t *first, uint32_t *n);
+bool wal_walk_has_more(const struct wal *wal, const struct wal_walk *walk); /* right after those that it has found */
+void wal_walk_leave(struct wal_walk *walk, const struct wal_group *g);      /* go on after @g, if the walk is there */
 
 /* wal_check.c */
 void wal_check_fire(struct timer *timer);
@@ -561,7 +652,7 @@ bool wal_witness_saw_more(struct wal *wal, const struct uuid *uuid, uint64_t fil
 /* wal_toc.c */
 /* An entry of @g stands at @position of @file. */
 void wal_toc_add(struct wal_file *file, struct wal_group *g, uint64_t incarnation, const struct entry *entry,
-                 uint64_t position, bool is_carried);
+                 uint64_t position);
 void wal_toc_cut(struct wal_toc *toc, uint64_t position); /* the file ends there */
 void wal_toc_close(struct wal_toc *toc);
 void wal_toc_save(struct wal *wal, struct wal_file *file); /* on a worker, if there is something to write */
@@ -586,6 +677,9 @@ struct wal_read_job {
     struct wal_file **files; /* of each item; pinned */
     struct entry **entries;  /* results; set to NULL the entries that you take */
     struct entry *structs;   /* room for them in their buffer; NULL: each is allocated */
+    struct buf *image;       /* the whole file of all items, if the cleaner has read it already */
+    struct wal_codec *codec; /* while the worker runs */
+    uint64_t decoded_bytes;
     bool consumer;           /* as in wal_read */
     bool direct;             /* long runs may bypass the page cache; afterwards: they did */
     bool from_disk;          /* the page cache is not expected to have them */
@@ -599,12 +693,14 @@ struct wal_read_job {
 int wal_read_job_new(struct wal *wal, const struct wal_group *g, uint64_t first, uint32_t n,
                      struct wal_read_job **out) MUST_USE;
 void wal_read_job_start(struct wal_read_job *job);
-uint32_t wal_read_job_runs(const struct wal_read_job *job); /* each is a request to the disk */
+uint64_t wal_read_job_cost(const struct wal_read_job *job); /* the bytes that the disk could read in its time */
 /* The same on behalf of @read, which missed the cache. It decides whether to use the page cache. */
 void wal_read_job_start_for(struct wal_read_job *job, struct wal_group *g, const struct wal_read *read);
 /* How many entries from @first on one job can read within these limits, and their payload. It stops at cached entries,
  * and at those whose page of the index is not in memory. */
 uint32_t wal_read_extent(const struct wal_group *g, uint64_t first, uint32_t n_max, uint32_t bytes_max, uint64_t *bytes);
+/* How many entries follow [first, first + n) in the run of the last one. */
+uint32_t wal_read_rest_of_run(const struct wal_group *g, uint64_t first, uint32_t n);
 void wal_read_answer_unfounded(struct wal *wal);
 enum wal_read_mode {
     WAL_READ_SHARED, /* a consumer's read may use the read cache */

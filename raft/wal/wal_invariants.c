@@ -2,31 +2,15 @@
 
 #include <stdlib.h>
 
-#include "raft/wal/wal_internal.h"
+#include "raft/wal/wal_packing.h"
 
 /* The log's counters, counted again. */
 struct recount {
     uint64_t *live_bytes; /* by slot */
     uint64_t cache_bytes;
-    uint64_t waiting_bytes;
     int64_t other_refs; /* to the groups in the table, beyond those whose holders were found */
     bool has_pages_on_disk;
 };
-
-/* Coalescing leaves an entry to the cleaner while that empties its file. Of two copies under way, the index would take
- * the first and a replay the second, whose file may be dropped by then. */
-static void check_coalescing(const struct wal *wal, const struct list *writes)
-{
-    list_for_each (node, writes) {
-        struct wal_write *write = list_entry(node, struct wal_write, link);
-        for (uint32_t i = 0; wal_write_impl(write)->op == WAL_OP_COPY && i < write->n_entries; i++) {
-            const struct wal_copy *copy = container_of(write, struct wal_copy, write);
-            if (copy->reason == WAL_COPY_COALESCES && wal_copy_counts(copy, i)) {
-                assert(!wal->slots[copy->moves[i].from.file]->carrying);
-            }
-        }
-    }
-}
 
 void wal_writer_check(struct wal *wal)
 {
@@ -46,8 +30,6 @@ void wal_writer_check(struct wal *wal)
         n_eager += !wal_op_lazy(impl->op);
     }
     assert(n_eager == wal->n_eager);
-    check_coalescing(wal, &wal->queue);
-    check_coalescing(wal, &flush->done);
     /* A queue that waits for the next round of its disk is flushed then, even if nothing else happens. */
     assert(!wal->pace.is_delayed || wal->stalled || timer_active(&wal->pace.timer));
     /* Something is certain to write the records that nobody waits for, and the closing flush. */
@@ -79,23 +61,9 @@ static void check_entry(const struct wal *wal, const struct wal_group *g, uint64
         const struct wal_file *file = wal->slots[item->file];
         assert(cached != NULL || item->position < file->synced_end);
         assert(page->file_min <= file->sequence && file->sequence <= page->file_max); /* or the cleaner misses it */
-        sum->live_bytes[item->file] += wal_entry_size(item->length);
+        assert((item->run_entries > 0) == file->is_pack);
+        sum->live_bytes[item->file] += wal_item_bytes(item);
     }
-}
-
-/* The cache keeps what waits to be coalesced, and nothing else that has left its eviction queues. */
-static void check_waiting(const struct wal_group *g, struct recount *sum)
-{
-    uint64_t bytes = 0;
-
-    assert((g->waiting.first == 0) == list_empty(&g->waiting.link));
-    assert(g->recent.first >= g->recent.evicted_end || g->recent.first == g->waiting.first);
-    for (uint64_t index = g->waiting.first; index != 0 && index <= g->index.last; index++) {
-        assert(wal_cached(g, index) != NULL);
-        bytes += wal_cache_cost(wal_cached(g, index));
-    }
-    assert(bytes == g->waiting.bytes);
-    sum->waiting_bytes += bytes;
 }
 
 static void check_group(const struct wal *wal, const struct wal_group *g, struct recount *sum)
@@ -112,7 +80,11 @@ static void check_group(const struct wal *wal, const struct wal_group *g, struct
     for (uint64_t index = g->index.first; index <= g->index.last; index++) {
         check_entry(wal, g, index, sum);
     }
-    check_waiting(g, sum);
+    uint64_t saved_bytes = 0;
+    for (size_t p = 0; p < g->index.count; p++) {
+        saved_bytes += g->index.pages[p]->saved_bytes;
+    }
+    assert(saved_bytes == g->index.saved_bytes);
     sum->other_refs += (int64_t)g->refs - 1 - !list_empty(&g->link);
 }
 
@@ -145,6 +117,7 @@ static void check_files(const struct wal *wal, const struct recount *sum)
     uint64_t total_bytes = wal->n_ready * wal->params.file_size_bytes + (wal->next != NULL ? wal->next->size : 0);
     uint64_t live_bytes = 0;
 
+    total_bytes += wal->account.leaving_bytes + wal_packing_unlisted_bytes(wal->carry.packing);
     for (uint32_t slot = 0; slot < wal->n_slots; slot++) {
         const struct wal_file *file = wal->slots[slot];
         if (file == NULL) {
@@ -159,8 +132,44 @@ static void check_files(const struct wal *wal, const struct recount *sum)
         live_bytes += file->live_bytes;
     }
     assert(live_bytes == wal->stats.bytes_live);
-    /* A job may still have a file that it retires. */
-    assert(list_empty(&wal->job_list) ? total_bytes == wal->stats.bytes_total : total_bytes <= wal->stats.bytes_total);
+    assert(total_bytes == wal->stats.bytes_total);
+}
+
+/* No file promises more than its dead entries, its padding and what its sample has shown. */
+static void check_account(const struct wal *wal)
+{
+    const struct wal_account *a = &wal->account;
+    uint64_t dead_bytes = 0;
+    uint64_t packable_bytes = 0;
+    uint64_t queue_bytes = 0;
+    uint64_t files = 0;
+    uint64_t packs = 0;
+
+    for (uint32_t slot = 0; slot < wal->n_slots; slot++) {
+        const struct wal_file *file = wal->slots[slot];
+        if (file == NULL) {
+            continue;
+        }
+        assert(file->packable_bytes <= file->dead_bytes);
+        assert(file->dead_bytes <= file->size);
+        assert(file->dead_bytes == 0 || file->sampled_bytes > 0 || file->dead_bytes + file->live_bytes <= file->size);
+        dead_bytes += file->dead_bytes;
+        packable_bytes += file->packable_bytes;
+        files++;
+        packs += file->is_pack;
+    }
+    list_for_each (node, &wal->queue) {
+        struct wal_write *write = list_entry(node, struct wal_write, link);
+        for (uint32_t i = wal_write_impl(write)->cursor; i < write->n_entries; i++) {
+            queue_bytes += write->entries[i]->length;
+        }
+    }
+    assert(dead_bytes == a->dead_bytes);
+    assert(packable_bytes == a->packable_bytes);
+    assert(files == wal->stats.files);
+    assert(packs == wal->stats.packs);
+    assert(queue_bytes <= wal_own_usage(wal).reserved_bytes); /* a queued write has its space */
+    assert(wal->carry.packing != NULL || a->moving_bytes + a->moved_bytes == 0);
 }
 
 void wal_check(struct wal *wal)
@@ -176,9 +185,13 @@ void wal_check(struct wal *wal)
     count_writes(wal, &wal->flush.done, &sum);
     count_fifo(wal, &wal->followed, &sum);
     count_fifo(wal, &wal->served, &sum);
+    for (uint32_t i = 0; i < wal->carry.n_pieces; i++) {
+        const struct wal_group *g = wal->carry.pieces[i].group;
+        sum.other_refs -= wal_group_find(wal, g->group) == g;
+    }
     check_files(wal, &sum);
+    check_account(wal);
     wal_read_cache_check(wal);
-    assert(sum.waiting_bytes == wal->coalescing.bytes);
     assert(sum.cache_bytes == wal->stats.cache_bytes);
     assert(sum.other_refs >= 0 && sum.other_refs <= wal->jobs); /* a job that reads a page holds one */
     free(sum.live_bytes);

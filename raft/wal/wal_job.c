@@ -23,8 +23,8 @@ static enum env_queue queue_of(const struct wal *wal)
     return MUTANT(DISK_WORK_IN_SHARED_POOL) ? ENV_QUEUE_POOL : ENV_QUEUE_DISK;
 }
 
-void wal_job_start(struct wal *wal, struct wal_job *job, void (*run)(struct env_work *work),
-                   void (*complete)(struct wal_job *job), void (*destroy)(struct wal_job *job))
+static void start(struct wal *wal, enum env_queue queue, struct wal_job *job, void (*run)(struct env_work *work),
+                  void (*complete)(struct wal_job *job), void (*destroy)(struct wal_job *job))
 {
     job->wal = wal;
     job->work.run = run;
@@ -33,7 +33,19 @@ void wal_job_start(struct wal *wal, struct wal_job *job, void (*run)(struct env_
     job->destroy = destroy;
     list_push_back(&wal->job_list, &job->link);
     wal->jobs++;
-    env_work(wal->env, queue_of(wal), &job->work);
+    env_work(wal->env, queue, &job->work);
+}
+
+void wal_job_start(struct wal *wal, struct wal_job *job, void (*run)(struct env_work *work),
+                   void (*complete)(struct wal_job *job), void (*destroy)(struct wal_job *job))
+{
+    start(wal, queue_of(wal), job, run, complete, destroy);
+}
+
+void wal_job_start_background(struct wal *wal, struct wal_job *job, void (*run)(struct env_work *work),
+                              void (*complete)(struct wal_job *job), void (*destroy)(struct wal_job *job))
+{
+    start(wal, ENV_QUEUE_BACKGROUND, job, run, complete, destroy);
 }
 
 void wal_jobs_abandon(struct wal *wal)

@@ -44,31 +44,33 @@
                                                * by this part of a file; smaller changes wait for the tick */
 #define WAL_FREE_STEP_BYTES (1u << 20)        /* of a deleted file, freed at a time */
 #define WAL_SLOTS_MAX (1u << 20)              /* files that may exist at the same time */
-#define WAL_CARRY_BYTES (512u << 10)          /* per step of carrying forward, which is one read and one write */
-#define WAL_CARRY_ENTRIES 256u                /* per step */
-#define WAL_CARRY_STEPS_MAX 64u               /* steps at the same time, ... */
-#define WAL_CARRY_ROUND_BYTES (2u << 20)      /* ... and their bytes */
-#define WAL_CARRY_HURRY_BYTES (16u << 20)     /* ... from WAL_LEVEL_WARN on */
-#define WAL_CARRY_ROOM_SHARE 12u              /* this part of the free space is carried together */
-#define WAL_CARRY_FILES_MAX 64u               /* that are emptied together */
-#define WAL_CARRY_GAP_MS 1000u                /* from some files to the next: for so long the cleaner still counts as busy */
-#define WAL_LAST_ROOM_WAIT_MS 10000U          /* the longest wait of producers from WAL_LEVEL_THROTTLE on */
-#define WAL_CARRY_RETRY_MS 10000u             /* for a file with entries that could not be read */
-#define WAL_PURGE_STEP_BYTES (64u << 10)      /* of a step that replaces old files while the log has appends */
-#define WAL_SCATTERED_BYTES (64u << 10)       /* a file is scattered if its average run is shorter */
-#define WAL_QUIET_BYTES (4u << 20)            /* appended from tick to tick: with more, old files are not sorted */
+#define WAL_SEQUENCE_STEP (1ull << 28)        /* from one log file to the next; packs get the sequences in between */
+#define WAL_CARRY_BYTES (512u << 10)          /* of a step of the cleaner, which it reads and then writes, ... */
+#define WAL_CARRY_READS_MAX 64u               /* ... in at most so many reads */
+#define WAL_CARRY_FILES_MAX 16u               /* that are moved together, ... */
+#define WAL_CARRY_ENTRIES_MAX (2u << 20)      /* ... and their entries, whose pages of the index stay in memory */
+#define WAL_CARRY_RETRY_MS 10000u             /* for a file with entries that could not be moved */
 #define WAL_CARRY_SCAN_MAX 16384u             /* index items examined per turn */
-#define WAL_SORT_SKIPPED_MS 10000u            /* a file with runs that coalescing has skipped is sorted at this age, ... */
-#define WAL_SORT_SKIPPED_SHARE 4u             /* ... if reading them takes as long as reading this part of it */
-#define WAL_COALESCE_RUNS_MIN 4u              /* batches are coalesced if they lie in at least so many short runs; */
-#define WAL_COALESCE_RUN_BYTES (128u << 10)   /* they wait for so many bytes of their group, ... */
-#define WAL_COALESCE_SMALL_RUN_BYTES 2048u    /* ... or so many with wal_tuning.small_pages, ... */
-#define WAL_COALESCE_AGE_MS 60000u            /* ... or for so long, ... */
-#define WAL_COALESCE_AGED_ENTRIES 32u         /* ... if they are so many by then, ... */
-#define WAL_COALESCE_CACHE_SHARE 4u           /* ... or until all groups hold this part of the cache */
-#define WAL_COALESCE_STEP_BYTES (4u << 20)    /* a tick may coalesce twice as much as the last one, and so much more */
-#define WAL_COALESCE_BUSY_SHARE 8u            /* a saturated log coalesces at most this part of the appended bytes, ... */
-#define WAL_COALESCE_TINY_SHARE 8u            /* ... and only runs below this part of a long one */
+#define WAL_CARRY_LEAST_RATE (8u << 20)       /* bytes per second, at which a move goes on when the disk is saturated */
+#define WAL_WANTED_MS 3000u                   /* after a writer has asked, it counts as waiting for so long, ... */
+#define WAL_HURRY_MS 1500u                    /* ... and the cleaner makes no pauses for so long */
+#define WAL_PURGE_STEP_BYTES (64u << 10)      /* of a step that copies old files into the log while that has appends */
+#define WAL_QUIET_BYTES (4u << 20)            /* appended from tick to tick: with less, late flushes are not due to load */
+#define WAL_IDLE_SHARE 1024u                  /* a log is idle if a tick appends less than this part of a file; ... */
+#define WAL_IDLE_CLOSE_BYTES (1u << 20)       /* ... it then closes a small file (see below) that has at least so much */
+#define WAL_SCATTERED_RUNS 32u                /* a file with so many short runs of batches is scattered */
+#define WAL_SAMPLE_PIECES 8u                  /* of a closed file are compressed, to see whether packing pays, ... */
+#define WAL_SAMPLE_PIECE_BYTES (16u << 10)    /* ... each of this size */
+#define WAL_SAMPLES_PER_TICK 32u              /* of the files that a start has found */
+#define WAL_RUN_BYTES (128u << 10)            /* of a decoded run, unless it is one larger entry */
+#define WAL_RUN_ENTRIES_MAX 1023u             /* these two fit into struct wal_item */
+#define WAL_RUN_RECORD_MAX (17u << 20)
+#define WAL_RUN_SHORT_BYTES (16u << 10)       /* a group with less in a move gets a pack that is merged later */
+#define WAL_RUN_TRY_EVERY 64u                 /* of a group's runs are compressed, once that has not paid */
+#define WAL_PACK_FLUSH_BYTES (256u << 10)     /* a pack is written in flushes of about this size */
+#define WAL_PACK_FIXED_BYTES (3ull * WAL_BLOCK_SIZE) /* its header, and the padding of its last two flushes */
+#define WAL_PACKS_OPEN_MAX 8u                 /* lifetimes that a move keeps apart */
+#define WAL_SMALL_FILE_SHARE 8u               /* a pack with less than this part of a file is merged with others */
 #define WAL_CHECK_DELAY_MS 20u                /* at least, between two reads of the scrub: so up to 200 MB/s */
 #define WAL_CHECK_BYTES_PER_MS 4096u          /* the scrub is never slower than this */
 #define WAL_READ_GAP_MAX (32u << 10)          /* bytes of other groups' records between two entries that one pread may include */

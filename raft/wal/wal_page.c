@@ -102,6 +102,9 @@ void wal_page_free(struct wal *wal, struct wal_page *page)
     wal_page_unplace(wal, page);
     unplaced_remove(wal, page);
     wal_chunks_free(wal, page->chunks);
+    if (page->index != NULL) {
+        page->index->saved_bytes -= page->saved_bytes;
+    }
     page->index = NULL;
     if (wal->paging.saving) {
         list_push_back(&wal->paging.freed, &page->link);

@@ -56,6 +56,7 @@ static bool describe(const struct wal *wal, struct wal_page *page)
     }
     memcpy(page->terms, terms, row.n_terms * sizeof(*terms));
     row.length = (uint32_t)(bytes / (page->last - first + 1));
+    row.saved = (uint32_t)(page->saved_bytes / (page->last - first + 1));
     page->file_min = row.file_min;
     page->place.row = row;
     return true;
@@ -180,6 +181,7 @@ void wal_place_step(struct wal *wal)
     struct wal_paging *paging = &wal->paging;
 
     assert(wal->n_copies == 0);
+    assert(!wal->carry.active);
     assert(!paging->writes_pages);
     if (paging->placing == NULL) {
         paging->placing = placing_new(wal, wal->current->sequence);

@@ -42,6 +42,13 @@ static void pool_job_destroy(struct wal_job *base)
 
 /* ---- on a worker ------------------------------------------------------------------------------------------------- */
 
+uint64_t wal_measure_disk(const struct wal *wal)
+{
+    uint64_t bytes;
+
+    return env_disk_free(wal->env, wal->dir, &bytes) == 0 ? bytes : UINT64_MAX;
+}
+
 static int make_file(struct env *env, const struct pool_job *job)
 {
     unsigned create = job->from[0] == 0 ? ENV_OPEN_CREATE | ENV_OPEN_TRUNCATE : 0;
@@ -80,9 +87,7 @@ static void prepare_run(struct env_work *work)
         (void)env_path_unlink(env, job->to);
     }
     job->status = rv;
-    if (env_disk_free(env, job->job.wal->dir, &job->disk_free) != 0) {
-        job->disk_free = UINT64_MAX;
-    }
+    job->disk_free = wal_measure_disk(job->job.wal);
 }
 
 /* On a file system that discards free blocks, all writes would wait while a whole file is freed. So a deleted file
@@ -138,6 +143,7 @@ static void retire_run(struct env_work *work)
     job->file = NULL;
     if (job->to[0] == 0) {
         job->status = delete_file(job->job.wal, job->from, job->size);
+        job->disk_free = wal_measure_disk(job->job.wal);
         return;
     }
     job->status = env_path_rename(env, job->from, job->to);
@@ -151,6 +157,7 @@ static void release_run(struct env_work *work)
     struct pool_job *job = pool_job_of(container_of(work, struct wal_job, work));
 
     job->status = delete_file(job->job.wal, job->from, job->size);
+    job->disk_free = wal_measure_disk(job->job.wal);
 }
 
 static void sample_run(struct env_work *work)
@@ -162,9 +169,7 @@ static void sample_run(struct env_work *work)
     if (env_file_system_of(env, job->job.wal->dir, &fs) == 0) {
         job->size = fs.size_bytes;
     }
-    if (env_disk_free(env, job->job.wal->dir, &job->disk_free) != 0) {
-        job->disk_free = UINT64_MAX;
-    }
+    job->disk_free = wal_measure_disk(job->job.wal);
 }
 
 /* ---- preparing --------------------------------------------------------------------------------------------------- */
@@ -180,6 +185,7 @@ static void failed(struct wal *wal, const struct pool_job *job)
 
 static void release_complete(struct wal_job *base)
 {
+    wal_set_disk_free(base->wal, pool_job_of(base)->disk_free);
     if (pool_job_of(base)->status != 0) {
         failed(base->wal, pool_job_of(base)); /* the next recovery finds the file */
     }
@@ -289,6 +295,32 @@ uint64_t wal_file_size_due(const struct wal *wal)
     return least > wal->params.file_size_bytes ? least : wal->params.file_size_bytes;
 }
 
+bool wal_has_large_checkpoint(const struct wal *wal)
+{
+    return wal_file_size_due(wal) > wal->params.file_size_bytes;
+}
+
+uint64_t wal_file_head_bytes(const struct wal *wal)
+{
+    return WAL_BLOCK_SIZE + (2 * (uint64_t)wal_checkpoint_size(wal->n_slots, wal->n_streamed));
+}
+
+uint64_t wal_tail_bytes(uint64_t file_bytes)
+{
+    return MIN(file_bytes / 8, WAL_FLUSH_TAIL_MIN);
+}
+
+/* If checkpoints grow too large, so do files. */
+uint64_t wal_usable_bytes(const struct wal *wal, uint64_t file_bytes)
+{
+    return file_bytes - MIN(wal_file_head_bytes(wal) + wal_tail_bytes(file_bytes), file_bytes / 4 * 3);
+}
+
+uint64_t wal_end_for_starts(const struct wal *wal)
+{
+    return MIN(4 * wal_start_bytes(wal), wal->params.file_size_bytes / 8);
+}
+
 uint64_t wal_start_bytes(const struct wal *wal)
 {
     return WAL_FILE_SIZE_MIN + wal_file_head_bytes(wal);
@@ -301,7 +333,7 @@ static void prepare(struct wal *wal, uint64_t size, bool reuses, bool is_last_re
     if (job == NULL) {
         return; /* the tick tries again */
     }
-    job->sequence = wal->file_sequence_last + 1;
+    job->sequence = wal_next_sequence(wal);
     job->make = !reuses || size > wal->params.file_size_bytes;
     job->is_last_resort = is_last_resort;
     job->size = size;
@@ -310,7 +342,6 @@ static void prepare(struct wal *wal, uint64_t size, bool reuses, bool is_last_re
         free(job);
         return;
     }
-    wal->file_sequence_last++;
     job->file->generation = env_random(wal->env);
     wal_file_set_salt(job->file, wal_salt(&wal->uuid, job->sequence, job->file->generation));
     wal_path(wal, "wal", job->sequence, job->to);
@@ -348,6 +379,10 @@ static void retire_complete(struct wal_job *base)
     struct pool_job *job = pool_job_of(base);
     struct wal *wal = base->wal;
 
+    wal->account.leaving_bytes -= job->size;
+    if (job->to[0] == 0) {
+        wal_set_disk_free(wal, job->disk_free);
+    }
     if (job->keeps) {
         assert(wal->ready_coming > 0 && wal->n_ready < WAL_READY_FILES_MAX);
         wal->ready_coming--;
@@ -364,22 +399,18 @@ static void retire_complete(struct wal_job *base)
 /* Retention frees several files at a time. The more of them are kept, the fewer have to be made again. */
 uint32_t wal_ready_max(const struct wal *wal)
 {
-    uint32_t used = 0;
+    uint64_t log_files = wal->stats.files - wal->stats.packs;
 
-    for (uint32_t s = 0; s < wal->n_slots; s++) {
-        used += wal->slots[s] != NULL;
-    }
-    used = WAL_READY_FILES_MIN + used / WAL_READY_FILES_SHARE;
-    return used < WAL_READY_FILES_MAX ? used : WAL_READY_FILES_MAX;
+    return (uint32_t)MIN(WAL_READY_FILES_MIN + (log_files / WAL_READY_FILES_SHARE), WAL_READY_FILES_MAX);
 }
 
 /* The cleaner needs a file before it frees any. Only the recycled files of other logs can give it one (I8). */
 static void ask_others_for_space(struct wal *wal)
 {
-    struct wal_usage own = wal_own_usage(wal);
+    uint64_t used_bytes = wal_own_usage(wal).used_bytes;
 
     if (wal->stalled && wal->disk_free < wal_file_size_due(wal) &&
-        own.live_bytes < own.used_bytes / 100 * WAL_CLEAN_LIVE_FULL) {
+        wal->stats.bytes_live < used_bytes / 100 * (100 - WAL_GAIN_LEAST)) {
         atomic_store_explicit(&wal->params.budget->stalled_until_ms, env_now_ms(wal->env) + (2 * (uint64_t)WAL_TICK_MS),
                               memory_order_relaxed);
     }
@@ -393,17 +424,20 @@ static bool another_log_needs_space(const struct wal *wal)
 }
 
 /* Whether the log keeps too many files for reuse. Their space may soon be needed by another log of the directory, or by
- * the file that each start makes. The reserves give time until they are deleted. If only the disk is short, the first
+ * packs, or by the file that each start makes. The reserves give time until they are deleted. If only the disk is short, the first
  * few stay, as the room for a full disk, until that needs a larger file than they are, or another log stalls. */
 static bool has_too_many_ready(const struct wal *wal)
 {
     if (wal->n_ready <= WAL_SPARE_FILES || MUTANT(SPACE_HELD_BY_READY_FILES)) {
         return false;
     }
-    return wal_budget_is_allocated(wal, 0) || another_log_needs_space(wal) ||
+    bool shares_disk = wal->params.budget->n_logs > 1 || wal->current->allows_packs;
+
+    return wal_is_allocated(wal, 0) || another_log_needs_space(wal) ||
            (wal->disk_free < wal_file_size_due(wal) && !may_take_ready(wal)) ||
-           (wal->params.budget->n_logs > 1 && wal->n_ready > WAL_READY_FILES_MIN &&
-            wal->disk_free < 2 * wal->params.reserve_bytes + wal_budget_usage(wal).kept_bytes);
+           (wal->current->allows_packs && wal->n_ready > wal_ready_max(wal)) ||
+           (shares_disk && wal->n_ready > WAL_READY_FILES_MIN &&
+            wal->disk_free < 2 * wal->params.reserve_bytes + wal->params.budget->kept_bytes);
 }
 
 void wal_release_ready(struct wal *wal)
@@ -427,8 +461,10 @@ void wal_retire(struct wal *wal, struct wal_file *file)
     job->sequence = file->sequence;
     job->size = file->size;
     job->file = file;
-    wal_path(wal, "wal", file->sequence, job->from);
-    if (file->size == wal->params.file_size_bytes && wal->n_ready + wal->ready_coming < wal_ready_max(wal) &&
+    wal->account.leaving_bytes += job->size;
+    wal_file_path(wal, file, job->from);
+    if (!file->is_pack && file->size == wal->params.file_size_bytes &&
+        wal->n_ready + wal->ready_coming < wal_ready_max(wal) &&
         may_reuse(wal, file->sequence)) {
         wal_path(wal, "ready", file->sequence, job->to);
         job->keeps = true;
@@ -480,15 +516,15 @@ static void top_up(struct wal *wal)
     uint32_t enough = zero_fill ? WAL_SPARE_FILES + 1 : WAL_SPARE_FILES;
     struct pool_job *job;
 
-    if (wal->next == NULL || wal->n_ready + wal->ready_coming >= enough || wal_accepts(wal) != 0 ||
-        wal_budget_is_allocated(wal, wal->params.file_size_bytes)) {
+    if (wal->next == NULL || wal->n_ready + wal->ready_coming >= enough || wal_room_bytes(wal, WAL_FOR_RECORDS) < 0 ||
+        wal_is_allocated(wal, wal->params.file_size_bytes)) {
         return;
     }
     job = calloc(1, sizeof(*job));
     if (job == NULL) {
         return;
     }
-    job->sequence = ++wal->file_sequence_last;
+    job->sequence = wal_next_sequence(wal);
     job->size = wal->params.file_size_bytes;
     job->make = true;
     job->zero_fill = zero_fill;
@@ -506,13 +542,13 @@ void wal_tick_fire(struct timer *timer)
         return;
     }
     wal->quiet = wal->appended_bytes < WAL_QUIET_BYTES;
-    wal->purge.append_ms = wal->appended_bytes > 0 ? env_now_ms(wal->env) : wal->purge.append_ms;
+    wal->append_ms = wal->appended_bytes > 0 ? env_now_ms(wal->env) : wal->append_ms;
     wal_pace_tick(wal);
     wal_spare_tick(wal);
-    wal_coalesce_tick(wal);
+    wal_choose_tick(wal);
     wal->appended_bytes = 0;
     wal_read_cache_expire(wal, WAL_PREFETCH_KEEP_MS);
-    wal_budget_publish(wal, true);
+    wal_account_publish(wal, true);
     ask_others_for_space(wal);
     sample_start(wal);
     (void)wal_witness_write(wal);

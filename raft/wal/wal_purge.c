@@ -86,11 +86,6 @@ static void store_complete(struct wal_job *job)
     (void)job_ends(job); /* the mark is needed on disk only to go on after a restart */
 }
 
-static void pause_ends(struct timer *timer)
-{
-    env_wake(container_of(timer, struct wal, carry.pause)->env);
-}
-
 void wal_purge_load(struct wal *wal)
 {
     struct disk_mark mark = {0};
@@ -98,7 +93,6 @@ void wal_purge_load(struct wal *wal)
     struct env_file *file;
     size_t n;
 
-    timer_init(&wal->carry.pause, pause_ends);
     if (env_file_open(wal->env, mark_path(wal, path), ENV_OPEN_READ, &file) != 0) {
         return;
     }
@@ -163,10 +157,12 @@ static struct old_files find_old(const struct wal *wal)
     return old;
 }
 
-/* The oldest go first, at even intervals, so retention frees most of the others before their turn comes. */
+/* The oldest go first, at even intervals, so retention frees most of the others before their turn comes. A pack
+ * ranks before the current file, so that must be above the mark. */
 struct wal_file *wal_purge_next(struct wal *wal)
 {
-    if (!is_active(wal) || wal_accepts(wal) != 0) {
+    if (!is_active(wal) || wal_room_bytes(wal, WAL_FOR_RECORDS) < 0 ||
+        (wal->current->allows_packs && wal_is_purged(wal, wal->current->sequence))) {
         return NULL;
     }
     struct old_files old = find_old(wal);
@@ -185,9 +181,10 @@ static void sweep_name(void *data, const char *name)
     const struct wal *wal = job->job.wal;
     char path[ENV_PATH_MAX];
     uint64_t sequence;
+    bool has_entries = wal_parse_name(name, "wal", &sequence) || wal_parse_name(name, "ready", &sequence) ||
+                       wal_parse_name(name, "pack", &sequence) || wal_parse_name(name, "packing", &sequence);
 
-    if ((wal_parse_name(name, "wal", &sequence) || wal_parse_name(name, "ready", &sequence)) &&
-        sequence <= job->mark.mark) {
+    if (has_entries && sequence <= job->mark.mark) {
         (void)snprintf(path, sizeof(path), "%s/%s", wal->dir, name);
         int rv = env_path_unlink(wal->env, path);
         job->status = rv == 0 || rv == ERR_NOT_FOUND ? job->status : rv;
@@ -224,8 +221,7 @@ void wal_purge_tick(struct wal *wal)
     }
     wal_release_ready(wal);
     if (wal_is_purged(wal, wal->current->sequence)) {
-        wal->closed_off = false; /* the next flush goes to another file */
-        env_timer_start(wal->env, &wal->closing_timer, WAL_CLOSING_DELAY_MS);
+        wal_file_end_early(wal);
     } else if (wal->ready_coming == 0 && find_old(wal).n == 0) {
         job_start(wal, sweep_run, sweep_complete);
     }
@@ -260,7 +256,7 @@ void wal_purge_expect(struct wal *wal, bool defers_cleaning, bool avoids_reuse)
 void wal_purge(struct wal *wal, uint64_t round, uint64_t within_ms, struct wal_purge_status *status)
 {
     struct wal_purging *purge = &wal->purge;
-    bool is_full = wal_accepts(wal) != 0;
+    bool is_full = wal_is_full(wal);
 
     /* On a full disk, the spare file must stay. */
     if (round > purge->done && purge->round <= purge->done && !purge->working && !is_full && !wal->closing) {

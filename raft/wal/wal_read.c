@@ -1,12 +1,13 @@
-/* Reads entries from the files on a worker thread. Neighbouring entries form a run, which is read in one piece. All
- * entries of a job point into one buffer, which also holds the structs of small ones. */
+/* Reads entries from the files on a worker thread. Neighbouring entries are read in one piece. Those of log files point
+ * into one buffer, which also holds the structs of small ones. Each run of a pack is decoded into a buffer of its own. */
 #include <assert.h>
 #include <stdalign.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include "proto/base/prefetch.h"
-#include "raft/wal/wal_internal.h"
+#include "raft/wal/wal_run.h"
 
 #define PREFETCH_ENTRIES 16 /* how far a read of cached entries looks ahead */
 #define SMALL_ENTRY_BYTES (6U << 10) /* see buffer_new() */
@@ -25,7 +26,7 @@ struct run {
 
 static uint64_t item_end(const struct wal_item *item)
 {
-    return item->position + WAL_ENTRY_OVERHEAD + item->length;
+    return item->position + wal_item_read_bytes(item);
 }
 
 static struct run next_run(const struct wal_read_job *job, uint32_t begin)
@@ -34,14 +35,42 @@ static struct run next_run(const struct wal_read_job *job, uint32_t begin)
 
     while (run.end < job->n) {
         const struct wal_item *item = &job->items[run.end];
-        if (item->file != job->items[begin].file || item->position < run.to ||
-            item->position - run.to > WAL_READ_GAP_MAX || item_end(item) - run.from > WAL_READ_RUN_MAX) {
+        bool follows = item->file == job->items[begin].file && item->position >= run.to &&
+                       item->position - run.to <= WAL_READ_GAP_MAX && item_end(item) - run.from <= WAL_READ_RUN_MAX;
+        if (!follows && !wal_items_share_run(item, item - 1)) {
             break;
         }
-        run.to = item_end(item);
+        run.to = MAX(run.to, item_end(item));
         run.end++;
     }
     return run;
+}
+
+/* Take entry @i, and those of the job that follow it in its run. */
+static int take_packed(struct wal_read_job *job, uint32_t i, const uint8_t *at)
+{
+    const struct wal_item *item = &job->items[i];
+    struct wal_disk_run run;
+    uint32_t end = i + 1;
+
+    while (end < job->n && wal_items_share_run(item, &job->items[end])) {
+        end++;
+    }
+    int rv = wal_run_decode(job->codec, at, wal_item_read_bytes(item), job->files[i]->seed, job->job.wal->params.pool,
+                            job->first + i, end - i, job->entries + i);
+    if (rv != 0) {
+        return rv;
+    }
+    memcpy(&run, at + sizeof(struct wal_disk_record), sizeof(run));
+    job->decoded_bytes += run.plain_bytes;
+    for (; i < end; i++) {
+        const struct entry *entry = job->entries[i];
+        uint32_t length = job->items[i].length;
+        if (entry->group != job->group || entry->term != job->items[i].term || entry->length != length) {
+            return ERR_CORRUPT;
+        }
+    }
+    return 0;
 }
 
 /* Take one entry from the bytes read. If a checksum fails, or it is not the entry that the index names, it is
@@ -53,9 +82,12 @@ static int take_entry(struct wal_read_job *job, uint32_t i, struct buf *buf, con
     struct entry *entry;
     int rv;
 
+    if (item->run_entries > 0) {
+        return job->entries[i] != NULL ? 0 : take_packed(job, i, at);
+    }
     rv = wal_record_check(at, WAL_ENTRY_OVERHEAD + item->length, job->files[i]->seed, &record);
     if (rv != 0 || !wal_kind_has_entry(record.kind) || record.group != job->group ||
-        record.length != ENTRY_HEADER_SIZE + item->length) {
+        record.length != ENTRY_HEADER_SIZE + (uint32_t)item->length) {
         return ERR_CORRUPT;
     }
     if (job->structs != NULL) {
@@ -68,7 +100,7 @@ static int take_entry(struct wal_read_job *job, uint32_t i, struct buf *buf, con
         return rv == ERR_NOMEM ? rv : ERR_CORRUPT;
     }
     if (entry->group != job->group || entry->index != job->first + i || entry->term != item->term ||
-        entry->length != item->length) {
+        entry->length != (uint32_t)item->length) {
         entry_release(entry);
         return ERR_CORRUPT;
     }
@@ -101,15 +133,17 @@ static struct layout layout_of(const struct wal_read_job *job)
         layout.run_bytes += size;
         layout.block_bytes += (size_t)(wal_round_up(run.to, ENV_DIRECT_ALIGN) - block_start(run.from));
         for (; i < run.end; i++) {
-            layout.entry_bytes += (size_t)wal_entry_size(job->items[i].length);
+            layout.entry_bytes += (size_t)wal_round_up(wal_item_bytes(&job->items[i]), WAL_RECORD_ALIGN);
         }
     }
     return layout;
 }
 
-uint32_t wal_read_job_runs(const struct wal_read_job *job)
+uint64_t wal_read_job_cost(const struct wal_read_job *job)
 {
-    return layout_of(job).runs;
+    struct layout layout = layout_of(job);
+
+    return job->image != NULL ? 0 : MAX(layout.run_bytes, layout.runs * wal_long_run_bytes(job->job.wal));
 }
 
 /* A buffer for @bytes of the files. Allocating and freeing many small entries one by one would cost as much as checking
@@ -117,7 +151,7 @@ uint32_t wal_read_job_runs(const struct wal_read_job *job)
 static struct buf *buffer_new(struct wal_read_job *job, const struct layout *layout, size_t bytes, bool is_direct)
 {
     struct buf_pool *pool = job->job.wal->params.pool;
-    bool has_structs = layout->entry_bytes / job->n < SMALL_ENTRY_BYTES;
+    bool has_structs = job->items[job->n - 1].run_entries == 0 && layout->entry_bytes / job->n < SMALL_ENTRY_BYTES;
     size_t size = bytes + (has_structs ? job->n * sizeof(struct entry) : 0);
     struct buf *buf = is_direct ? buf_new_direct(pool, size) : buf_new(pool, size);
 
@@ -146,7 +180,7 @@ static int read_short_run(struct wal_read_job *job, const struct run *run, struc
     for (uint32_t i = run->begin; i < run->end && rv == 0; i++) {
         const struct wal_item *item = &job->items[i];
         const uint8_t *record = to + (item->position - run->from);
-        if (scratch != NULL) {
+        if (scratch != NULL && item->run_entries == 0) {
             record = memcpy(*at, record, WAL_ENTRY_OVERHEAD + item->length);
             *at += wal_entry_size(item->length);
         }
@@ -187,7 +221,7 @@ static int read_pieces(struct wal_read_job *job, const struct wal_file *file, st
     char path[ENV_PATH_MAX];
     int rv = 0;
 
-    wal_path(wal, "wal", file->sequence, path);
+    wal_file_path(wal, file, path);
     if (!job->direct || env_file_open(wal->env, path, ENV_OPEN_READ | ENV_OPEN_DIRECT, &handle) != 0) {
         rv = wal_file_borrow(wal, file, &handle);
     }
@@ -245,19 +279,36 @@ static int read_together(struct wal_read_job *job, const struct layout *layout)
     return rv;
 }
 
+static int read_from_image(struct wal_read_job *job)
+{
+    int rv = 0;
+
+    for (uint32_t i = 0; i < job->n && rv == 0; i++) {
+        assert(item_end(&job->items[i]) <= job->image->capacity);
+        rv = take_entry(job, i, job->image, job->image->data + job->items[i].position);
+    }
+    return rv;
+}
+
 static void read_run_all(struct env_work *work)
 {
     struct wal_read_job *job = container_of(container_of(work, struct wal_job, work), struct wal_read_job, job);
     struct layout layout = layout_of(job);
-    bool fills_blocks = layout.block_bytes / 2 <= layout.entry_bytes;
+    bool fills_blocks = layout.block_bytes / 2 <= layout.entry_bytes || job->items[0].run_entries > 0;
+    struct wal_codec codec = {0};
 
+    job->codec = &codec;
     atomic_store_explicit(&job->begun_ms, env_now_ms(job->job.wal->env), memory_order_relaxed);
-    if (job->consumer && (fills_blocks || job->job.wal->params.tuning.small_pages)) {
+    if (job->image != NULL) {
+        job->status = read_from_image(job);
+    } else if (job->consumer && (fills_blocks || job->job.wal->params.tuning.small_pages)) {
         job->status = read_together(job, &layout);
     } else {
         job->direct = false;
         job->status = read_one_by_one(job, &layout);
     }
+    job->codec = NULL;
+    wal_codec_close(&codec);
 }
 
 static void read_complete(struct wal_job *base)
@@ -267,13 +318,14 @@ static void read_complete(struct wal_job *base)
     for (uint32_t i = 0; i < job->n; i++) {
         wal_file_unpin(base->wal, job->files[i]);
     }
-    for (uint32_t i = 0; i < job->n;) {
+    for (uint32_t i = 0; i < job->n && job->image == NULL;) {
         struct run run = next_run(job, i);
         base->wal->stats.disk_reads++;
         base->wal->stats.disk_read_bytes += run.to - run.from;
         i = run.end;
     }
     base->wal->stats.direct_reads += job->direct;
+    base->wal->stats.decoded_bytes += job->decoded_bytes;
     wal_reread_note_read(job);
     job->done(job);
 }
@@ -461,6 +513,17 @@ uint32_t wal_read_extent(const struct wal_group *g, uint64_t first, uint32_t n_m
         n++;
     }
     return n;
+}
+
+uint32_t wal_read_rest_of_run(const struct wal_group *g, uint64_t first, uint32_t n)
+{
+    struct wal_item last = *wal_index_at(&g->index, first + n - 1);
+    uint64_t end = first + n;
+
+    while (end <= g->index.last && end < g->recent.first && wal_items_share_run(&last, wal_index_at(&g->index, end))) {
+        end++;
+    }
+    return (uint32_t)(end - first - n);
 }
 
 static bool read_group(struct wal *wal, struct wal_group *g, struct wal_read *read, enum wal_read_mode mode)

@@ -160,14 +160,16 @@ void wal_read_cache_evict(struct wal *wal)
     }
 }
 
-/* Those of its entries that have a payload all point into one buffer. */
+/* Entries that share a buffer follow each other, apart from those without a payload. */
 static uint64_t memory_of(const struct wal_extent *extent)
 {
     uint64_t bytes = (uint64_t)extent->n * WAL_CACHE_ENTRY_OVERHEAD;
+    const struct buf *counted = NULL;
 
     for (uint32_t i = 0; i < extent->n; i++) {
-        if (extent->entries[i]->buf != NULL) {
-            return bytes + extent->entries[i]->buf->capacity;
+        if (extent->entries[i]->buf != NULL && extent->entries[i]->buf != counted) {
+            counted = extent->entries[i]->buf;
+            bytes += counted->capacity;
         }
     }
     return bytes;
@@ -219,18 +221,22 @@ static void extent_read_done(struct wal_read_job *job)
     }
 }
 
-/* How many entries a new extent at @first gets for @read, and their payload. It ends before the next extent. */
+/* How many entries a new extent at @first gets for @read, and their payload. It ends before the next extent, and
+ * otherwise with a whole run, so that the next read need not decode that again. */
 static uint32_t size_extent(const struct wal_group *g, uint64_t first, const struct wal_read *read, uint64_t *bytes)
 {
     const struct wal_consumers *c = &g->consumers;
     size_t place = place_of(c, first);
-    uint32_t n_max = read->n_max;
+    uint64_t room = UINT32_MAX;
 
     if (place < c->n_extents) {
         assert(c->extents[place]->first > first);
-        n_max = (uint32_t)MIN(n_max, c->extents[place]->first - first);
+        room = c->extents[place]->first - first;
     }
-    return wal_read_extent(g, first, n_max, read->bytes_max, bytes);
+    uint32_t n = wal_read_extent(g, first, (uint32_t)MIN(read->n_max, room), read->bytes_max, bytes);
+    uint32_t rest = n == 0 || MUTANT(RUN_DECODED_AGAIN) ? 0 : wal_read_rest_of_run(g, first, n);
+
+    return rest == 0 ? n : wal_read_extent(g, first, (uint32_t)MIN(n + rest, room), UINT32_MAX, bytes);
 }
 
 /* NULL: out of memory. */
@@ -350,11 +356,12 @@ static bool serve(struct wal *wal, struct wal_group *g, struct wal_read *read)
 enum wal_lookup wal_read_cache_lookup(struct wal *wal, struct wal_group *g, struct wal_read *read)
 {
     struct wal_extent *extent = extent_with(&g->consumers, read->first);
+    bool is_shared = g->consumers.keep_bytes > 0 && has_spare_memory(wal);
 
-    if (extent == NULL && g->consumers.keep_bytes > 0 && has_spare_memory(wal)) {
+    if (extent == NULL && (is_shared || wal_index_at(&g->index, read->first)->run_entries > 0)) {
         uint64_t bytes;
         uint32_t n = size_extent(g, read->first, read, &bytes);
-        if (n > 0) {
+        if (n > 0 && (is_shared || may_read_ahead(wal, bytes))) {
             extent = extent_start(wal, g, read->first, n, bytes, read);
         }
     }

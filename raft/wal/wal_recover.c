@@ -8,6 +8,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "proto/base/mutant.h"
 #include "raft/wal/wal_recover.h"
 #include "raft/env/env_uuid.h"
 
@@ -36,18 +37,20 @@ static void list_name(void *data, const char *name)
 {
     struct recover *r = data;
     struct found f = {0};
-    bool is_toc = wal_parse_name(name, "toc", &f.sequence);
 
-    if (is_toc || wal_parse_name(name, "pages", &f.sequence)) {
-        if (wal_grow((void **)&r->sides, r->n_sides, &r->sides_capacity, sizeof(r->sides[0]))) {
-            r->sides[r->n_sides++] = (struct side_file){f.sequence, is_toc}; /* else the next start deletes it */
+    for (enum side_kind kind = 0; kind < SIDE_KINDS; kind++) {
+        /* Without memory, the next start deletes it. */
+        if (wal_parse_name(name, side_names[kind], &f.sequence) &&
+            wal_grow((void **)&r->sides, r->n_sides, &r->sides_capacity, sizeof(r->sides[0]))) {
+            r->sides[r->n_sides++] = (struct side_file){f.sequence, kind};
         }
-        return;
     }
     f.ready = wal_parse_name(name, "ready", &f.sequence);
-    if (!f.ready && !wal_parse_name(name, "wal", &f.sequence)) {
+    f.is_pack = wal_parse_name(name, "pack", &f.sequence);
+    if (!f.ready && !f.is_pack && !wal_parse_name(name, "wal", &f.sequence)) {
         return;
     }
+    r->wal->had_packs |= f.is_pack;
     if (!wal_grow((void **)&r->found, r->n_found, &r->found_capacity, sizeof(r->found[0]))) {
         r->status = ERR_NOMEM;
         return;
@@ -97,7 +100,8 @@ int wal_recover_examine(struct recover *r, struct found *f)
         return 0;
     }
     r->image_sequence = 0;
-    wal_path(r->wal, "wal", f->sequence, path);
+    wal_path(r->wal, f->is_pack ? "pack" : "wal", f->sequence, path);
+    r->image.reads_little = f->is_pack;
     rv = wal_image_open(&r->image, r->wal->env, path, &r->recovery->bytes_read);
     if (rv != 0) {
         return wal_recover_fail(r, rv, "read", f->sequence);
@@ -115,6 +119,7 @@ int wal_recover_examine(struct recover *r, struct found *f)
             return wal_recover_fail(r, ERR_CORRUPT, "a file of another shard", f->sequence);
         }
         f->examined = true;
+        r->wal->had_packs |= f->identity.allows_packs;
     }
     return 0;
 }
@@ -134,6 +139,9 @@ static int count_file(struct recover *r, struct found *f, uint64_t size, uint64_
 {
     struct wal_file *file = wal_file_new(f->sequence, size);
 
+    if (file != NULL) {
+        file->is_pack = f->is_pack;
+    }
     if (file == NULL || wal_file_add(r->wal, file) != 0) {
         free(file);
         return ERR_NOMEM;
@@ -149,7 +157,7 @@ void wal_recover_unread(struct found *f)
     f->file->damages = f->live->damages;
     f->file->end = f->file->size; /* it is never written again */
     f->file->synced_end = UINT64_MAX;
-    f->file->has_toc = true;
+    f->file->has_toc = !f->is_pack;
 }
 
 /* ---- replay ------------------------------------------------------------------------------------------------------ */
@@ -158,7 +166,9 @@ void wal_recover_unread(struct found *f)
  * grown. */
 static uint64_t entries_max(const struct recover *r)
 {
-    return 4 * (r->n_found * r->image.size + r->wal->params.size_max_bytes) / WAL_ENTRY_OVERHEAD;
+    uint64_t entry_bytes = r->wal->had_packs ? WAL_RECORD_ALIGN : WAL_ENTRY_OVERHEAD;
+
+    return 4 * (r->n_found * r->image.size + r->wal->params.size_max_bytes) / entry_bytes;
 }
 
 /* Find the checkpoint at the start of a file, or its copy. False: both are damaged. */
@@ -182,10 +192,10 @@ static int find_base(struct recover *r)
         struct found *f = &r->found[i];
         struct wal_scan scan;
         int rv;
-        if (f->ready) {
+        any = any || !f->ready;
+        if (f->ready || f->is_pack) {
             continue;
         }
-        any = true;
         rv = wal_recover_examine(r, f);
         if (rv != 0) {
             return rv;
@@ -317,38 +327,105 @@ static void place_pages(struct recover *r, uint64_t sequence)
     wal_place_now(wal, sequence);
 }
 
-/* Replay the older files that the checkpoint lists, oldest first. Only the positions of entries matter in them. */
-static int replay_old(struct recover *r)
+/* Replay a pack by its last flush. False: that is damaged, so the runs themselves have to be read. */
+static bool replay_contents(struct recover *r, struct found *f)
 {
+    struct wal_scan scan;
+
+    wal_scan_init(&scan, &r->image, f->sequence, &f->identity);
+    scan.is_pack = true;
+    scan.chain_any = true;
+    scan.at = f->identity.pack.contents_position;
+    scan.end_known = true;
+    scan.end = (struct wal_name){f->live->end_sequence, f->live->end_crc};
+    if (!f->identity.header || scan.at % WAL_BLOCK_SIZE != 0 || wal_scan_next(&scan) != WAL_SCAN_FLUSH ||
+        scan.header.crc != f->live->end_crc) {
+        return false;
+    }
+    wal_replay_flush(&r->replay, &scan);
+    return true;
+}
+
+static int read_old(struct recover *r, size_t i)
+{
+    struct found *f = &r->found[i];
+    const struct wal_disk_live *live = f->live;
+    struct wal_scan scan;
+    int rv = wal_recover_examine(r, f);
+
+    if (rv == 0) {
+        rv = count_file(r, f, r->image.size, f->identity.salt);
+    }
+    if (rv != 0) {
+        return rv;
+    }
+    r->replay.file = f->file;
+    r->replay.damages = 0;
+    if (!f->is_pack || !replay_contents(r, f)) {
+        r->image.reads_little = false;
+        wal_scan_init(&scan, &r->image, f->sequence, &f->identity);
+        scan.is_pack = f->is_pack;
+        scan.end_known = !f->is_pack || live->end_sequence > 0;
+        /* Damage to the contents of a pack loses nothing. */
+        scan.end = (struct wal_name){live->end_sequence - (f->is_pack ? 1 : 0), live->end_crc};
+        scan_whole(r, i, &scan);
+    }
+    if (f->is_pack) {
+        f->file->scattered = f->identity.pack.scattered != 0;
+        f->file->end = f->file->synced_end = f->file->size;
+    }
+    if (f->is_pack && live->end_sequence > 0) {
+        f->file->last = (struct wal_name){live->end_sequence, live->end_crc};
+    }
+    f->file->new_damage = r->replay.damages > live->damages;
+    f->file->damages = r->replay.damages > live->damages ? r->replay.damages : live->damages;
+    wal_file_pack(r->wal, f->file);
+    return 0;
+}
+
+/* Replay the packs and the listed log files in [begin, end), oldest first, unless the saved index has them. Only the
+ * positions of entries matter in them. */
+static int replay_old(struct recover *r, size_t begin, size_t end)
+{
+    int rv = 0;
+
     r->replay.old = true;
-    for (size_t i = 0; i < r->base; i++) {
+    for (size_t i = begin; i < end && rv == 0; i++) {
         struct found *f = &r->found[i];
-        const struct wal_disk_live *live = f->live;
-        struct wal_scan scan;
-        int rv;
-        if (live == NULL || f->sequence < r->indexed_end) {
+        if (f->live == NULL || f->file != NULL || (!f->is_pack && f->sequence < r->indexed_end)) {
             continue;
         }
-        place_pages(r, f->sequence);
-        if (replay_toc(r, f, live)) {
+        if (i < r->base) {
+            place_pages(r, f->sequence);
+        }
+        if (f->is_pack || !replay_toc(r, f, f->live)) {
+            rv = read_old(r, i);
+        }
+    }
+    return rv;
+}
+
+/* A pack counts as soon as it has its name. If it was dropped and only its deletion is missing, all its entries are dead
+ * or have a later copy. */
+static int list_live(struct recover *r)
+{
+    for (uint32_t k = 0; k < r->replay.n_live; k++) {
+        struct found *f = wal_recover_find(r, r->replay.live[k].sequence);
+        if (f != NULL) {
+            f->live = &r->replay.live[k];
+        }
+    }
+    for (struct found *f = r->found; f < r->found + r->n_found; f++) {
+        if (!f->is_pack || f->live != NULL || MUTANT(NEW_PACK_FORGOTTEN)) {
             continue;
         }
-        rv = wal_recover_examine(r, f);
-        if (rv == 0) {
-            rv = count_file(r, f, r->image.size, f->identity.salt);
-        }
+        int rv = wal_recover_examine(r, f);
         if (rv != 0) {
             return rv;
         }
-        r->replay.file = f->file;
-        r->replay.damages = 0;
-        wal_scan_init(&scan, &r->image, f->sequence, &f->identity);
-        scan.end_known = true;
-        scan.end = (struct wal_name){live->end_sequence, live->end_crc};
-        scan_whole(r, i, &scan);
-        f->file->new_damage = r->replay.damages > live->damages;
-        f->file->damages = r->replay.damages > live->damages ? r->replay.damages : live->damages;
-        wal_file_pack(r->wal, f->file);
+        f->unlisted = (struct wal_disk_live){
+            .sequence = f->sequence, .end_sequence = f->identity.pack.end_sequence, .end_crc = f->identity.pack.end_crc};
+        f->live = &f->unlisted;
     }
     return 0;
 }
@@ -359,7 +436,7 @@ static int next_begun(struct recover *r, size_t i, size_t *next)
     int rv;
 
     for (*next = i + 1; *next < r->n_found; (*next)++) {
-        if (r->found[*next].ready) {
+        if (r->found[*next].ready || r->found[*next].is_pack) {
             continue;
         }
         rv = r->found[*next].examined ? 0 : wal_recover_examine(r, &r->found[*next]);
@@ -411,8 +488,8 @@ static int replay_new(struct recover *r)
 
 static bool dropped(const struct recover *r, uint64_t sequence)
 {
-    for (size_t i = 0; i < r->replay.n_dropped; i++) {
-        if (r->replay.dropped[i] == sequence) {
+    for (size_t i = 0; i < r->replay.dropped.n; i++) {
+        if (r->replay.dropped.items[i] == sequence) {
             return true;
         }
     }
@@ -424,18 +501,24 @@ static const struct wal_file *newest_file(const struct recover *r)
     const struct wal_file *newest = r->found[r->base].file;
 
     for (size_t i = r->base; i < r->n_found; i++) {
-        newest = r->found[i].file != NULL ? r->found[i].file : newest;
+        newest = r->found[i].file != NULL && !r->found[i].is_pack ? r->found[i].file : newest;
     }
     return newest;
 }
 
-/* No checkpoint lists the newest file. But a file gets its table of contents only when the next one is durable. */
+/* No checkpoint lists the newest file. But a file gets its table of contents only when the next one is durable, and
+ * a pack ranks before a file that was durable. */
 static bool end_is_lost(const struct recover *r)
 {
     const struct wal_file *newest = newest_file(r);
 
     for (size_t i = 0; i < r->n_sides; i++) {
-        if (r->sides[i].is_toc && r->sides[i].sequence >= newest->sequence) {
+        if (r->sides[i].kind == SIDE_TOC && r->sides[i].sequence >= newest->sequence) {
+            return true;
+        }
+    }
+    for (size_t i = r->base; i < r->n_found; i++) {
+        if (r->found[i].is_pack && r->found[i].sequence > newest->sequence) {
             return true;
         }
     }
@@ -455,6 +538,12 @@ static void check_files(struct recover *r)
                 f->file->state = WAL_FILE_DROPPED;
             }
         } else if (f == NULL) {
+            wal_replay_file_lost(&r->replay);
+        }
+    }
+    for (size_t k = 0; k < r->replay.packed.n; k++) {
+        const struct found *f = wal_recover_find(r, r->replay.packed.items[k]);
+        if (!dropped(r, r->replay.packed.items[k]) && (f == NULL || (f->examined && !f->identity.known))) {
             wal_replay_file_lost(&r->replay);
         }
     }
@@ -484,18 +573,18 @@ static int read_log(struct recover *r, bool *is_new)
     r->tail = r->base;
     r->tail_position = WAL_BLOCK_SIZE;
     r->tail_prev = r->found[r->base].identity.prev;
-    for (uint32_t k = 0; k < r->replay.n_live; k++) {
-        struct found *f = wal_recover_find(r, r->replay.live[k].sequence);
-        if (f != NULL) {
-            f->live = &r->replay.live[k];
-        }
+    rv = list_live(r);
+    if (rv == 0 && r->start == WAL_START_BY_INDEX) {
+        rv = wal_restore(r);
     }
-    rv = r->start == WAL_START_BY_INDEX ? wal_restore(r) : 0;
     if (rv == 0) {
-        rv = replay_old(r);
+        rv = replay_old(r, 0, r->base);
     }
     if (rv == 0) {
         rv = replay_new(r);
+    }
+    if (rv == 0) {
+        rv = replay_old(r, r->base, r->n_found); /* only if newer checkpoints are damaged */
     }
     if (rv == 0) {
         rv = r->replay.status;
@@ -570,9 +659,7 @@ int wal_recover(struct wal *wal, enum wal_start start, struct wal_recovery *reco
         wal_fresh_tidy_up(&r);
     }
     if (rv == 0) {
-        if (env_disk_free(wal->env, wal->dir, &wal->disk_free) != 0) {
-            wal->disk_free = UINT64_MAX;
-        }
+        wal->disk_free = wal_measure_disk(wal);
         recovery->wal_uuid = wal->uuid;
         recovery->all_damaged = r.replay.all_damaged;
     }

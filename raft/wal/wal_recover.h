@@ -9,18 +9,23 @@
 struct found {
     uint64_t sequence;
     bool ready;    /* ready-*.log */
+    bool is_pack;  /* pack-*.log */
     bool taken;    /* a ready file that was used as the fresh file */
     bool examined; /* @identity was read from the file */
     struct wal_identity identity;
     uint64_t used_bytes; /* if it was read: where its last flush ends */
-    const struct wal_disk_live *live; /* set if the checkpoint lists it */
+    const struct wal_disk_live *live; /* set if the checkpoint lists it, and for each pack */
+    struct wal_disk_live unlisted;    /* @live of a pack that is newer than the checkpoint */
     struct wal_file *file; /* set if the file counts; it has a slot */
 };
 
-/* A table of contents, or a file with pages of the index. */
+enum side_kind { SIDE_TOC, SIDE_PAGES, SIDE_PACKING, SIDE_KINDS };
+static const char *const side_names[SIDE_KINDS] = {"toc", "pages", "packing"};
+
+/* A table of contents, a file with pages of the index, or an unfinished pack. */
 struct side_file {
     uint64_t sequence;
-    bool is_toc;
+    enum side_kind kind;
 };
 
 struct recover {

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "proto/base/mutant.h"
+#include "raft/wal/wal_run.h"
 
 /* Make room for one more item in an array. False: out of memory; replay->status is set. */
 static bool grow(struct wal_replay *replay, void **items, size_t n, size_t *capacity, size_t size)
@@ -77,34 +78,52 @@ struct wal_group *wal_replay_group(struct wal *wal, uint64_t group, uint64_t rep
     return counts ? g : NULL;
 }
 
-/* @entry stands at @position of the file. */
-static void put_item(struct wal_replay *replay, struct wal_group *g, const struct entry *entry, uint64_t position)
+/* The later copy wins, and the sequences of the files say which that is. They may come in another order, because a pack
+ * can be newer than the saved index or the checkpoint, and still rank below files that these know. */
+static bool is_outranked(const struct wal_replay *replay, const struct wal_item *kept)
 {
-    struct wal_file *file = replay->file;
-    struct wal_item item = {.term = entry->term,
-                            .length = entry->length,
-                            .file = file->slot,
-                            .position = (uint32_t)position,
-                            .kind = entry->kind};
+    if (!replay->old || kept->file == WAL_AT_NONE) {
+        return false;
+    }
+    const struct wal_file *file = replay->wal->slots[kept->file];
+
+    if (file->is_pack != replay->file->is_pack && MUTANT(PACK_ALWAYS_WINS)) {
+        return file->is_pack;
+    }
+    return file->sequence > replay->file->sequence;
+}
+
+/* Entry @index is in replay->file. */
+static void put_item(struct wal_replay *replay, struct wal_group *g, uint64_t index, struct wal_item item)
+{
     struct wal_page *page;
 
-    if (replay->old && entry->index == g->index.last + 1 && MUTANT(REPLACED_COMES_BACK)) {
-        replay->status = wal_index_extend(&g->index, entry->index);
+    item.file = replay->file->slot;
+    if (replay->old && index == g->index.last + 1 && MUTANT(REPLACED_COMES_BACK)) {
+        replay->status = wal_index_extend(&g->index, index);
     }
-    if (entry->index < g->index.first || entry->index > g->index.last || replay->status != 0) {
+    if (index < g->index.first || index > g->index.last || replay->status != 0) {
         return;
     }
-    page = *wal_index_page(&g->index, entry->index);
+    page = *wal_index_page(&g->index, index);
     replay->status = page == NULL ? 0 : wal_page_need(replay->wal, page);
-    if (replay->status != 0) {
+    if (replay->status != 0 || is_outranked(replay, wal_index_at(&g->index, index))) {
         return;
     }
-    wal_item_dead(replay->wal, wal_index_at(&g->index, entry->index));
+    wal_item_dead(replay->wal, wal_index_at(&g->index, index));
     wal_item_alive(replay->wal, &item);
-    replay->status = wal_index_put(&g->index, entry->index, &item);
-    if (wal_file_note(file, g, entry->index, entry->index) != 0) {
+    replay->status = wal_index_move(&g->index, index, &item);
+    if (wal_file_note(replay->file, g, index, index) != 0) {
         replay->status = ERR_NOMEM;
     }
+}
+
+static void put_entry(struct wal_replay *replay, struct wal_group *g, const struct entry *entry, uint64_t position)
+{
+    struct wal_item item = {
+        .term = entry->term, .length = entry->length, .position = (uint32_t)position, .kind = entry->kind};
+
+    put_item(replay, g, entry->index, item);
 }
 
 static bool extend(struct wal_replay *replay, struct wal_group *g, uint64_t last)
@@ -134,9 +153,9 @@ static void replay_entry(struct wal_replay *replay, const struct wal_disk_record
         damage_group(replay, r->group, r->replica, entry.index, entry.index);
         return;
     }
-    wal_toc_add(replay->file, g, r->incarnation, &entry, position, r->kind == WAL_COPY);
+    wal_toc_add(replay->file, g, r->incarnation, &entry, position);
     if (replay->old || (r->kind == WAL_COPY && !MUTANT(COPY_TRUNCATES))) {
-        put_item(replay, g, &entry, position);
+        put_entry(replay, g, &entry, position);
         return;
     }
     if (entry.index < g->index.first) {
@@ -151,7 +170,38 @@ static void replay_entry(struct wal_replay *replay, const struct wal_disk_record
         wal_group_drop_above(replay->wal, g, entry.index - 1);
     }
     if (entry.index <= g->index.last || extend(replay, g, entry.index)) {
-        put_item(replay, g, &entry, position);
+        put_entry(replay, g, &entry, position);
+    }
+}
+
+/* The run's head is in @size bytes. Returns its own size, or 0 if it is garbage although its checksum is right. */
+static size_t replay_run(struct wal_replay *replay, const uint8_t *bytes, size_t size, bool body_ok)
+{
+    struct wal_run_head head;
+
+    if (wal_run_head_parse(bytes, size, &head) != 0 ||
+        head.run.position + wal_item_read_bytes(&head.item) > replay->file->size) {
+        replay->damages++;
+        damage_all(replay);
+        return 0;
+    }
+    const struct wal_disk_record *r = &head.record;
+    struct wal_group *g = wal_replay_group(replay->wal, r->group, r->replica, r->incarnation);
+
+    if (!body_ok && !replay->keeps_rotten) {
+        damage_group(replay, r->group, r->replica, head.run.first, head.run.first + head.run.n - 1);
+        return head.size;
+    }
+    for (uint32_t i = 0; i < head.run.n && g != NULL; i++) {
+        put_item(replay, g, head.run.first + i, *wal_run_head_next(&head));
+    }
+    return head.size;
+}
+
+static void replay_contents(struct wal_replay *replay, const uint8_t *bytes, size_t size)
+{
+    for (size_t taken = 1; size > 0 && taken > 0; bytes += taken, size -= taken) {
+        taken = replay_run(replay, bytes, size, true);
     }
 }
 
@@ -165,7 +215,7 @@ void wal_replay_toc(struct wal_replay *replay, const struct wal_toc_view *toc)
         for (uint32_t i = 0; i < span->n && g != NULL; i++) {
             struct entry entry = {
                 .index = span->first + i, .term = span->term, .length = place[i].length, .kind = (uint8_t)span->kind};
-            put_item(replay, g, &entry, place[i].position);
+            put_entry(replay, g, &entry, place[i].position);
         }
         place += span->n;
     }
@@ -265,6 +315,11 @@ static void replay_record(void *data, const struct wal_disk_record *r, const uin
         replay_entry(replay, r, body, position, payload_ok);
         return;
     }
+    if (r->kind == WAL_RUN && replay->file->is_pack) {
+        (void)replay_run(replay, body - sizeof(*r), sizeof(*r) + r->length, payload_ok);
+    } else if (r->kind == WAL_CONTENTS && replay->file->is_pack) {
+        replay_contents(replay, body, r->length);
+    }
     if (replay->old || replay->status != 0) {
         return;
     }
@@ -278,9 +333,11 @@ static void replay_record(void *data, const struct wal_disk_record *r, const uin
         if (g != NULL && g->replica == r->replica && (g->now.flags & WAL_STATE_TOMBSTONE)) {
             group_gone(replay, g);
         }
-    } else if (r->kind == WAL_DROP &&
-               grow(replay, (void **)&replay->dropped, replay->n_dropped, &replay->dropped_capacity, sizeof(uint64_t))) {
-        memcpy(&replay->dropped[replay->n_dropped++], body, sizeof(uint64_t));
+    } else if (r->kind == WAL_DROP || r->kind == WAL_PACKED) {
+        struct wal_sequences *files = r->kind == WAL_DROP ? &replay->dropped : &replay->packed;
+        if (grow(replay, (void **)&files->items, files->n, &files->capacity, sizeof(uint64_t))) {
+            memcpy(&files->items[files->n++], body, sizeof(uint64_t));
+        }
     }
 }
 
@@ -452,6 +509,7 @@ void wal_replay_finish(struct wal_replay *replay)
 void wal_replay_close(struct wal_replay *replay)
 {
     free(replay->suspicions);
-    free(replay->dropped);
+    free(replay->dropped.items);
+    free(replay->packed.items);
     free(replay->live);
 }

@@ -15,12 +15,19 @@ struct wal_suspicion {
     bool all; /* any group may be hit */
 };
 
+/* Sequences of files. */
+struct wal_sequences {
+    uint64_t *items;
+    size_t n;
+    size_t capacity;
+};
+
 struct wal_replay {
     struct wal *wal;
     struct wal_recovery *recovery;
     struct wal_file *file; /* the file whose records are replayed */
-    /* @file is older than the checkpoint that recovery starts from. Then only entries count, and only those that the
-     * checkpoint still has. From the checkpoint on, every record is replayed as it was written. */
+    /* @file is a pack, or older than the checkpoint that recovery starts from. Then only entries count, and only those
+     * that the groups still have. From the checkpoint on, every record is replayed as it was written. */
     bool old;
     struct wal_suspicion *suspicions;
     size_t n_suspicions;
@@ -29,9 +36,8 @@ struct wal_replay {
     bool all_damaged;
     bool keeps_rotten; /* in the flush that is replayed */
     bool holes; /* some entries were found in no file */
-    uint64_t *dropped; /* sequences of files */
-    size_t n_dropped;
-    size_t dropped_capacity;
+    struct wal_sequences dropped;
+    struct wal_sequences packed;
     uint64_t entries_max; /* the files have no room for more: a larger count is garbage */
     struct uuid uuid;           /* of the checkpoint */
     struct wal_disk_live *live; /* of the checkpoint */
@@ -41,7 +47,7 @@ struct wal_replay {
 
 /* The group, if entries of this replica and incarnation count. Else NULL. */
 struct wal_group *wal_replay_group(struct wal *wal, uint64_t group, uint64_t replica, uint64_t incarnation);
-/* Replay an older file by its table of contents. */
+/* Replay an older log file by its table of contents. */
 void wal_replay_toc(struct wal_replay *replay, const struct wal_toc_view *toc);
 /* Replay the flush that @scan found: a complete one, or a damaged one. */
 void wal_replay_flush(struct wal_replay *replay, const struct wal_scan *scan);

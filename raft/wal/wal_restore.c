@@ -38,7 +38,11 @@ static int take_file(struct restore *s)
     if (!take(&s->c, &disk, sizeof(disk)) || (disk.slot < s->wal->n_slots && s->wal->slots[disk.slot] != NULL)) {
         return ERR_CORRUPT;
     }
+    f = wal_recover_find(s->r, disk.sequence);
     file = wal_file_new(disk.sequence, disk.size);
+    if (file != NULL) {
+        file->is_pack = f != NULL && f->is_pack;
+    }
     if (file == NULL || wal_file_add_at(s->wal, file, disk.slot) != 0) {
         free(file);
         return ERR_NOMEM;
@@ -47,8 +51,10 @@ static int take_file(struct restore *s)
     file->live_bytes = disk.live_bytes;
     file->live_entries = disk.live_entries;
     file->scattered = disk.scattered != 0;
+    file->is_sampled = disk.is_sampled != 0;
+    file->awaits_packing = disk.awaits_packing != 0;
+    file->sampled_bytes = (uint64_t)disk.sampled_blocks * WAL_BLOCK_SIZE;
     s->wal->stats.bytes_live += disk.live_bytes;
-    f = wal_recover_find(s->r, disk.sequence);
     if (f == NULL || f->live == NULL) {
         return 0;
     }
@@ -132,7 +138,7 @@ static int take_items(struct wal *wal, struct wal_index *index, struct wal_page 
             return ERR_CORRUPT;
         }
         if (index != NULL && i >= index->first && i <= index->last) {
-            rv = wal_index_put(index, i, &item);
+            rv = wal_index_move(index, i, &item);
         } else {
             wal_item_dead(wal, &item);
         }
@@ -157,6 +163,7 @@ static int take_page(struct restore *s, struct wal_index *index, uint64_t first,
 
     if (rv == 0 && page->chunks == NULL && keeps_exactly(index, first, last)) {
         wal_page_add(index, first, page);
+        wal_index_count_saved(index, first, (last - first + 1) * page->place.row.saved, 0);
         return 0;
     }
     rv = rv != 0 ? rv : take_items(s->wal, index, page, first, last);

@@ -7,6 +7,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include "proto/base/crc32c.h"
 #include "raft/wal/wal_internal.h"
@@ -38,8 +39,17 @@ static void take_files(struct save *save, const struct wal *wal)
     for (uint32_t s = 0; s < wal->n_slots; s++) {
         const struct wal_file *f = wal->slots[s];
         if (f != NULL && f->state == WAL_FILE_SEALED) {
-            struct wal_disk_closed disk = {f->sequence,   f->salt,         f->size, f->last.sequence,
-                                           f->live_bytes, f->live_entries, s,       f->scattered};
+            struct wal_disk_closed disk = {.sequence = f->sequence,
+                                           .salt = f->salt,
+                                           .size = f->size,
+                                           .end_sequence = f->last.sequence,
+                                           .live_bytes = f->live_bytes,
+                                           .live_entries = f->live_entries,
+                                           .slot = s,
+                                           .scattered = f->scattered,
+                                           .is_sampled = f->is_sampled,
+                                           .awaits_packing = f->awaits_packing,
+                                           .sampled_blocks = (uint32_t)howmany(f->sampled_bytes, WAL_BLOCK_SIZE)};
             wal_bytes_put(&save->index, &disk, sizeof(disk));
             save->header.n_files++;
         }
@@ -263,7 +273,7 @@ bool wal_save_is_due(const struct wal *wal)
         return !wal->closing; /* also in a full log: until its file is written, no later page can leave the memory */
     }
     return (index_is_due(wal) || wal_place_is_due(wal, wal->current->sequence)) && !wal->paging.saving &&
-           !wal->paging.writes_pages && !wal->closing && wal_accepts(wal) == 0;
+           !wal->paging.writes_pages && !wal->closing && wal_room_bytes(wal, WAL_FOR_RECORDS) >= 0;
 }
 
 void wal_save_start(struct wal *wal)
@@ -271,7 +281,7 @@ void wal_save_start(struct wal *wal)
     struct wal_paging *paging = &wal->paging;
 
     assert(!paging->saving);
-    assert(wal->carry.steps == 0);
+    assert(!wal->carry.active);
     if (wal->n_copies > 0) {
         return; /* their pages must stay in memory, and their entries count twice */
     }

@@ -50,7 +50,7 @@ static void read_piece(struct wal_image *image, size_t size)
 const uint8_t *wal_image_at(struct wal_image *image, uint64_t offset, uint64_t size)
 {
     uint64_t begin = offset / WAL_BLOCK_SIZE * WAL_BLOCK_SIZE;
-    uint64_t end = wal_round_up(offset + size, WAL_READ_CHUNK);
+    uint64_t end = wal_round_up(offset + size, image->reads_little ? WAL_BLOCK_SIZE : WAL_READ_CHUNK);
 
     end = end < image->size ? end : image->size;
     if (begin >= image->begin && end <= image->end) {
@@ -131,6 +131,8 @@ int wal_identify(struct wal_image *image, uint64_t sequence, struct wal_identity
         identity->generation = header.generation;
         identity->salt = wal_salt(&header.uuid, header.sequence, header.generation);
         identity->prev = (struct wal_name){header.prev_sequence, header.prev_crc};
+        identity->allows_packs = header.version == WAL_FILE_VERSION_PACKS;
+        identity->pack = header.pack;
         return 0;
     }
     /* The header is from an earlier use of the file, zero or corrupt. The flushes also show which file they belong to.
@@ -248,6 +250,11 @@ static enum wal_scan_result scan_flush(struct wal_scan *scan)
     return WAL_SCAN_DAMAGED;
 }
 
+static bool is_at_checkpoint(const struct wal_scan *scan)
+{
+    return !scan->is_pack && (scan->at == WAL_BLOCK_SIZE || scan->copy_next);
+}
+
 /* There is no valid next flush at scan->at. */
 static enum wal_scan_result scan_gap(struct wal_scan *scan)
 {
@@ -265,7 +272,7 @@ static enum wal_scan_result scan_gap(struct wal_scan *scan)
         scan->proven = true;
         scan->lost_one = !scan->chain_any && next.prev_sequence == expected;
         if (scan->lost_one) {
-            scan->checkpoint = scan->at == WAL_BLOCK_SIZE || scan->copy_next;
+            scan->checkpoint = is_at_checkpoint(scan);
             find_groups(scan, expected); /* exactly one flush is damaged; maybe its list is readable */
         }
         /* The only flush before the copy is the checkpoint itself. */
@@ -280,7 +287,7 @@ static enum wal_scan_result scan_gap(struct wal_scan *scan)
     if (scan->end_known || scan->image->unreadable != UINT64_MAX) {
         scan->lost_one = !scan->chain_any && scan->end_known && scan->end.sequence == expected;
         if (scan->lost_one) {
-            scan->checkpoint = scan->at == WAL_BLOCK_SIZE || scan->copy_next;
+            scan->checkpoint = is_at_checkpoint(scan);
             find_groups(scan, expected);
         }
         return WAL_SCAN_DAMAGED;
@@ -330,6 +337,8 @@ bool wal_scan_records(const struct wal_scan *scan, bool check_payloads,
             ok = entry_decode_header(body, &entry) == 0 && entry.length == record.length - ENTRY_HEADER_SIZE &&
                  entry.group == record.group &&
                  (!check_payloads || crc32c(0, body + ENTRY_HEADER_SIZE, entry.length) == entry.crc);
+        } else if (record.kind == WAL_RUN && check_payloads) {
+            ok = wal_run_is_intact(base + at);
         }
         each(data, &record, base + at + sizeof(record), scan->position + at, ok);
         at += wal_record_size(record.length);

@@ -13,6 +13,7 @@ struct wal_image {
     uint64_t size;       /* a multiple of the block size; zeros after the file's end */
     uint64_t unreadable; /* the lowest offset that could not be read so far; UINT64_MAX: none */
     uint64_t *bytes_read;
+    bool reads_little; /* only the blocks that are asked for; wal_image_open() leaves it as it is */
     uint8_t *window; /* aligned; has the bytes [begin, end) */
     size_t capacity;
     uint64_t begin;
@@ -35,6 +36,8 @@ struct wal_identity {
     struct uuid uuid;
     uint64_t generation;
     struct wal_name prev; /* the last valid flush of the previous file */
+    bool allows_packs;
+    struct wal_disk_pack pack;
 };
 
 /* Sets @identity->known if the file was in use under @sequence. Errors: ERR_VERSION. */
@@ -51,6 +54,7 @@ struct wal_scan {
     uint64_t file_sequence;
     uint64_t salt;
     uint32_t seed;
+    bool is_pack; /* it has no checkpoint */
     bool end_known;
     struct wal_name end;
     struct wal_name chain; /* the flush before @at; sequence 0 with chain_any: any is accepted */
@@ -77,7 +81,7 @@ void wal_scan_init(struct wal_scan *scan, struct wal_image *image, uint64_t file
 enum wal_scan_result wal_scan_next(struct wal_scan *scan);
 
 /* Call @each for the records of the flush that wal_scan_next() found (complete, or damaged with a header), as far as
- * their headers can be read. @payload_ok: the entry's payload has the right checksum. Returns true if all records could
+ * their headers can be read. @payload_ok: the entry's payload, or the run's body, has the right checksum. Returns true if all records could
  * be read. */
 bool wal_scan_records(const struct wal_scan *scan, bool check_payloads,
                       void (*each)(void *data, const struct wal_disk_record *record, const uint8_t *body,

@@ -83,7 +83,7 @@ void wal_spare_tick(struct wal *wal)
     uint64_t bandwidth = MAX(limits_of(wal)->bytes_per_s, spare->peak_bytes_per_s);
     bool is_late = !wal->quiet && spare->late_ns / 1000000 > elapsed_ms * LATE_MAX_PERCENT / 100;
 
-    if (MUTANT(COALESCE_AT_SATURATION)) {
+    if (MUTANT(PACKS_AT_SATURATION)) {
         spare->bytes_per_s = bandwidth;
     } else if (is_late || load > bandwidth / 100 * LOAD_MAX_PERCENT) {
         spare->bytes_per_s = 0;

@@ -1,5 +1,5 @@
 /* Decides which runs of entries are too short for the disk, and how much bandwidth is spare for rewriting them.
- * Coalescing and sorting use only that, so clients come first. Private to raft/wal. */
+ * The cleaner uses only that while there is room, so clients come first. Private to raft/wal. */
 #ifndef CAIRN_WAL_SPARE_H
 #define CAIRN_WAL_SPARE_H
 

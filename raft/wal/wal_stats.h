@@ -21,9 +21,13 @@ struct wal_stats {
     uint64_t records;
     uint64_t files;
     uint64_t files_recycled;
-    uint64_t bytes_live;
-    uint64_t bytes_carried;    /* COPY records written to free a file, ... */
+    uint64_t packs;            /* those of @files */
+    uint64_t bytes_live;       /* of the entries as they are stored */
+    uint64_t bytes_packable;   /* as in struct wal_space, but of this log */
+    uint64_t bytes_carried;    /* written by the cleaner to free a file, ... */
     uint64_t bytes_coalesced;  /* ... and to give small batches long runs */
+    uint64_t bytes_packed;     /* of the entries that were moved into packs, as a log file has them, ... */
+    uint64_t bytes_saved;      /* ... and how much less their packs took */
     uint64_t bytes_total;      /* all files */
     uint64_t files_damaged;    /* found since the start */
     uint64_t scrub_bytes;      /* read */
@@ -39,6 +43,7 @@ struct wal_stats {
     uint64_t direct_reads;    /* those of @cache_misses that bypassed the page cache */
     uint64_t disk_reads;      /* calls that read entries from files, ... */
     uint64_t disk_read_bytes; /* ... and their bytes */
+    uint64_t decoded_bytes;   /* of the runs that they have decoded */
     uint64_t pages_read;      /* of the index */
     uint64_t files_sorted;
 };

@@ -34,8 +34,21 @@ static bool find_owner(struct wal_file *file, struct wal_group *g, uint64_t inca
     return true;
 }
 
+static void count_runs(struct wal_file *file, const struct wal_group *g, uint32_t length)
+{
+    struct wal_toc *toc = &file->toc;
+
+    if (toc->run_owner != g->toc_owner) {
+        toc->short_runs += toc->run_bytes < wal_long_run_bytes(g->index.wal);
+        toc->run_owner = g->toc_owner;
+        toc->run_bytes = 0;
+    }
+    toc->run_bytes += wal_entry_size(length);
+    file->scattered = toc->short_runs >= MIN(WAL_SCATTERED_RUNS, file->size / WAL_RUN_SHORT_BYTES);
+}
+
 void wal_toc_add(struct wal_file *file, struct wal_group *g, uint64_t incarnation, const struct entry *entry,
-                 uint64_t position, bool is_carried)
+                 uint64_t position)
 {
     struct wal_toc *toc = &file->toc;
 
@@ -47,10 +60,9 @@ void wal_toc_add(struct wal_file *file, struct wal_group *g, uint64_t incarnatio
         toc->incomplete = true;
         return;
     }
-    toc->runs += toc->n == 0 || toc->rows[toc->n - 1].owner != g->toc_owner;
-    toc->copied_bytes += is_carried ? wal_entry_size(entry->length) : 0;
-    /* What the cleaner wrote is as sorted as it gets. Coalesced entries still have their dead originals between them. */
-    file->scattered = toc->runs > file->size / WAL_SCATTERED_BYTES && toc->copied_bytes < position / 2;
+    if (entry->kind == ENTRY_BATCH) { /* only these are read again by consumers */
+        count_runs(file, g, entry->length);
+    }
     toc->rows[toc->n++] = (struct wal_row){.index = entry->index,
                                            .term = entry->term,
                                            .owner = g->toc_owner,
@@ -269,7 +281,7 @@ void wal_toc_save(struct wal *wal, struct wal_file *file)
     if (file->damages > 0) {
         wal_toc_close(&file->toc); /* each start reads it, to find the groups that the damage touches */
     }
-    if (file->toc.n == 0 || wal->toc_running || wal_accepts(wal) != 0) {
+    if (file->toc.n == 0 || wal->toc_running || wal_room_bytes(wal, WAL_FOR_RECORDS) < 0) {
         return;
     }
     job = calloc(1, sizeof(*job));

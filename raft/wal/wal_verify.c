@@ -3,7 +3,7 @@
 void wal_verify_init(struct wal_verify *v, const struct wal *wal, const struct wal_file *file)
 {
     *v = (struct wal_verify){.env = wal->env, .file = *file};
-    wal_path(wal, "wal", file->sequence, v->path);
+    wal_file_path(wal, file, v->path);
 }
 
 static void begin(struct wal_verify *v)
@@ -24,9 +24,10 @@ static void begin(struct wal_verify *v)
     }
     identity.salt = v->file.salt;
     wal_scan_init(&v->scan, &v->image, v->file.sequence, &identity);
+    v->scan.is_pack = v->file.is_pack;
     v->scan.end_known = true;
     v->scan.end = v->file.last;
-    if (v->file.state != WAL_FILE_CURRENT && v->file.last.sequence <= identity.prev.sequence + 2) {
+    if (v->file.state != WAL_FILE_CURRENT && !v->file.is_pack && v->file.last.sequence <= identity.prev.sequence + 2) {
         v->damage = NULL; /* it has at most its two checkpoints, and a crash may have torn that write */
         v->done = true;
     }

@@ -1,5 +1,7 @@
 /* Finds the live entries of files, group by group. Files do not know their entries, but each page of the index knows
  * between which files its entries lie. */
+#include <sys/param.h>
+
 #include "raft/wal/wal_internal.h"
 
 static bool wants_page(const struct wal *wal, const struct wal_page *page)
@@ -12,70 +14,77 @@ static bool wants(const struct wal *wal, const struct wal_item *item)
     return item->file < WAL_AT_PAGE && wal->slots[item->file]->carrying;
 }
 
-/* Go on in a page that is in memory, up to entry @last. Returns how many wanted entries stand before walk->index. */
-static uint32_t search_page(struct wal *wal, struct wal_walk *walk, const struct wal_group *g, uint64_t last)
+/* Go on in a page that is in memory, up to entry @last. Returns how many wanted entries stand before walk->index, and
+ * their payload. */
+static uint32_t search_page(struct wal *wal, struct wal_walk *walk, uint64_t last, uint64_t bytes_max, uint64_t *bytes)
 {
-    uint64_t bytes_max = walk->step_bytes != 0 ? walk->step_bytes : WAL_CARRY_BYTES;
-    uint64_t bytes = 0;
+    const struct wal_index *index = &walk->group->index;
     uint32_t n = 0;
 
-    for (; walk->index <= last && walk->index <= g->index.last; walk->index++) {
-        const struct wal_item *item = wal_index_at(&g->index, walk->index);
+    for (*bytes = 0; walk->index <= last && walk->index <= index->last; walk->index++) {
+        const struct wal_item *item = wal_index_at(index, walk->index);
         bool wanted = wants(wal, item);
-        if (n > 0 && (!wanted || n == WAL_CARRY_ENTRIES || bytes + item->length > bytes_max)) {
+        if (n > 0 && (!wanted || *bytes + item->length > bytes_max)) {
             break;
         }
-        bytes += wanted ? item->length : 0;
+        *bytes += wanted ? item->length : 0;
         n += wanted;
     }
     return n;
 }
 
-struct wal_group *wal_walk_group(struct wal *wal, const struct wal_walk *walk)
+void wal_walk_leave(struct wal_walk *walk, const struct wal_group *g)
 {
-    return walk->index == 0 ? NULL : wal_group_find(wal, walk->group);
+    if (walk->group == g) {
+        walk->group = g->hh.next;
+        walk->index = 0;
+        walk->has_found = false;
+    }
 }
 
-bool wal_walk_next(struct wal *wal, struct wal_walk *walk, struct wal_group **out, uint64_t *first, uint32_t *n)
+bool wal_walk_has_more(const struct wal *wal, const struct wal_walk *walk)
 {
-    struct wal_group *g = wal_walk_group(wal, walk);
-    uint64_t looked = 0;
+    const struct wal_item *item = wal_index_at(&walk->group->index, walk->index);
 
-    if (g == NULL && !walk->done) { /* it begins; or its group was deleted, and it begins again */
-        g = wal->groups;
-        walk->index = 0;
-    }
-    for (; g != NULL; g = g->hh.next, walk->index = 0) {
-        walk->group = g->group;
-        walk->index = walk->index > g->index.first ? walk->index : g->index.first;
-        while (walk->index <= g->index.last) {
-            const struct wal_page *page = *wal_index_page(&g->index, walk->index);
-            uint64_t begin = walk->index;
-            if (++looked > WAL_CARRY_SCAN_MAX) {
+    return item != NULL && (item->file == WAL_AT_PAGE || wants(wal, item));
+}
+
+bool wal_walk_next(struct wal *wal, struct wal_walk *walk, uint64_t bytes_max, uint64_t *first, uint32_t *n)
+{
+    uint64_t bytes;
+
+    for (uint64_t looked = 0; walk->group != NULL; looked++) {
+        struct wal_group *g = walk->group;
+        uint64_t begin = MAX(walk->index, g->index.first);
+        if (looked > WAL_CARRY_SCAN_MAX) {
+            env_wake(wal->env);
+            return false;
+        }
+        if (begin > g->index.last) {
+            wal_walk_leave(walk, g);
+            continue;
+        }
+        const struct wal_page *page = *wal_index_page(&g->index, begin);
+        if (!wants_page(wal, page)) {
+            walk->index = wal_page_last(wal, begin) + 1;
+            continue;
+        }
+        walk->index = begin;
+        if (page->chunks == NULL) {
+            if (wal_page_load(g, begin, NULL, NULL) != 0) {
                 env_wake(wal->env);
-                return false;
             }
-            if (!wants_page(wal, page)) {
-                walk->index = wal_page_last(wal, begin) + 1;
-                continue;
-            }
-            if (page->chunks == NULL) {
-                if (wal_page_load(g, begin, NULL, NULL) != 0) {
-                    env_wake(wal->env);
-                }
-                return false;
-            }
-            *n = search_page(wal, walk, g, wal_page_last(wal, begin));
-            if (*n > 0) {
-                *first = walk->index - *n;
-                *out = g;
-                return true;
-            }
-            looked += walk->index - begin;
+            return false;
+        }
+        *n = search_page(wal, walk, wal_page_last(wal, begin), bytes_max, &bytes);
+        looked += walk->index - begin;
+        if (*n > 0 && walk->only_small && !walk->has_found && bytes / *n >= wal_long_run_bytes(wal)) {
+            wal_walk_leave(walk, g);
+        } else if (*n > 0) {
+            *first = walk->index - *n;
+            return true;
         }
     }
-    walk->done = true;
-    env_wake(wal->env);
     return false;
 }
 
@@ -85,7 +94,10 @@ uint64_t wal_group_file(const struct wal_group *g, uint64_t index)
     const struct wal_item *item = wal_index_at(&g->index, index);
 
     if (item == NULL || item->file >= WAL_AT_QUEUE) {
-        return wal->file_sequence_last;
+        return wal_file_number(wal->file_sequence_last);
     }
-    return item->file == WAL_AT_PAGE ? (*wal_index_page(&g->index, index))->file_min : wal->slots[item->file]->sequence;
+    if (item->file == WAL_AT_PAGE) {
+        return wal_file_number((*wal_index_page(&g->index, index))->file_min);
+    }
+    return wal_file_number(wal->slots[item->file]->sequence);
 }

@@ -14,13 +14,14 @@ A script finds the package by adding the folder `tests` to `sys.path`. Only the 
 """
 
 from . import native
-from .cluster import ALARMS, Checker, Cluster, Node, check, fail, free_ports, say, tell
+from .cluster import ALARMS, UNCOMPRESSED, Checker, Cluster, Node, check, fail, free_ports, say, tell
 from .command import Cairn
 from .waiting import SCALE, Deadline, TestFailure, wait_until
 
 __all__ = [
     "ALARMS",
     "SCALE",
+    "UNCOMPRESSED",
     "Cairn",
     "Checker",
     "Cluster",

@@ -30,6 +30,8 @@ ALARMS = ("Assertion", "Sanitizer", "runtime error:", " CORRUPT", "=CORRUPT", "f
 RETRIABLE = ("NOT_LEADER", "LEADER_NOT_READY", "TIMEOUT", "UNKNOWN_OUTCOME", "NOT_FORMED", "BUSY", "INVALID_REPLICAS")
 PAGE = os.sysconf("SC_PAGE_SIZE")
 PORTS = 3  # of a node: peers, clients, Kafka's clients
+# For tests that fill a log with records that would compress well, or that damage a record in its file.
+UNCOMPRESSED = {"log.compression": "none"}
 
 
 def check(condition, text):

@@ -2,8 +2,12 @@
 
 import json
 import re
+import sys
 from pathlib import Path
 
+sys.path.append(str(Path(__file__).resolve().parents[1]))
+
+from cairntest import stored
 from scene import HOSTILE, PASSWORD, b64, check, same, wait_until
 
 
@@ -266,9 +270,9 @@ def sessions(s):
 
     for node in s.nodes.values():
         node.kill()
-    stored = b"".join(path.read_bytes() for path in Path(s.nodes[1].data_dir).rglob("*") if path.is_file())
     token = other["Authorization"].split()[1]
-    check(token.encode() not in stored and token not in s.nodes[1].log(), "the node has written a session's token")
+    found = stored.files_with(s.nodes[1].data_dir, token)
+    check(not found and token not in s.nodes[1].log(), "the node has written a session's token")
     for node in s.nodes.values():
         node.start()
     for node in s.nodes:

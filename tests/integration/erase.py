@@ -1,8 +1,6 @@
 #!/usr/bin/env python3
 """erase.py BUILD_DIR SCENARIO...: searches all files and objects for markers, before and after their erasure."""
 
-import contextlib
-import ctypes
 import hashlib
 import json
 import math
@@ -10,7 +8,6 @@ import re
 import subprocess
 import sys
 import time
-import zlib
 from base64 import b64encode
 from pathlib import Path
 from types import SimpleNamespace
@@ -18,7 +15,7 @@ from types import SimpleNamespace
 sys.path.append(str(Path(__file__).resolve().parents[1]))
 
 import wire
-from cairntest import Cairn, Cluster, check, say, wait_until
+from cairntest import UNCOMPRESSED, Cairn, Cluster, check, say, stored, wait_until
 from disks import RottingCluster, rot, wait_logged
 from locksmith import Locksmith
 from mirror_reverse import Producer, records, reverse_line, wait_equal, wait_state
@@ -31,7 +28,6 @@ CONFIG = {"retention.check.interval.ms": "500", "http.listen": "127.0.0.1:0"}
 BACKUP = "backup.interval.ms=300 backup.retention.ms=1000 backup.delete.delay.ms=300 backup.pause.max.ms=5000"
 TIERED = "-c remote.storage.enable=true -c segment.bytes=8000 -c local.retention.bytes=0 -c retention.ms=-1"
 LIMIT_S = 120
-ZSTD = ctypes.CDLL("libzstd.so.1")
 
 
 def marker(name):
@@ -39,28 +35,10 @@ def marker(name):
     return b64encode(hashlib.sha256(name.encode()).digest(), b"xy").decode()[:24]
 
 
-def contents(path):
-    """The bytes of a file, and of each gzip or zstd stream in it."""
-    with contextlib.suppress(FileNotFoundError):
-        data = path.read_bytes().rstrip(b"\0") + bytes(16)
-        yield data
-        for found in re.finditer(b"\x1f\x8b\x08", data):
-            with contextlib.suppress(zlib.error):
-                yield zlib.decompressobj(31).decompress(data[found.start() : found.start() + 65536])
-        for found in re.finditer(rb"\x28\xb5\x2f\xfd", data):
-            frame, out = data[found.start() : found.start() + 65536], ctypes.create_string_buffer(65536)
-            size = ZSTD.ZSTD_findFrameCompressedSize(frame, ctypes.c_size_t(len(frame)))
-            if size > 0:
-                ZSTD.ZSTD_decompress(out, ctypes.c_size_t(len(out)), frame, ctypes.c_size_t(size))
-                yield out.raw
-
-
 def expect(folder, names, present):
     """Exactly the markers of the `present` ones among `names` are in the folder, which includes the nodes' logs."""
-    found = {}
-    for path in filter(Path.is_file, Path(folder).rglob("*")):
-        for data in contents(path):
-            found |= {name: path for name in names if marker(name).encode() in data}
+    paths = stored.search(folder, *map(marker, names))
+    found = {name: paths[marker(name)] for name in names if marker(name) in paths}
     check(set(found) == set(present), f"missing: {set(present) - set(found)}; found: {found}")
 
 
@@ -854,7 +832,7 @@ def too_large_to_copy(cairn):
 
 
 def space():
-    config = CONFIG | {"log.max.bytes": "128M", "log.reserve.bytes": "16M", "log.file.bytes": "8M"}
+    config = CONFIG | UNCOMPRESSED | {"log.max.bytes": "128M", "log.reserve.bytes": "16M", "log.file.bytes": "8M"}
     large_segments = {"log.max.bytes": "1024M", "log.reserve.bytes": "912M"}  # The same room, but segments of 32 MiB.
     scenarios = {deleting_frees_an_extract: {}, erased_in_segments: {}, too_large_to_copy: large_segments}
     for scenario, sizes in scenarios.items():

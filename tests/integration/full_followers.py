@@ -1,14 +1,14 @@
 """A node whose log is full frees what retention allows, although it cannot store its leader's entries."""
 
 import subprocess
-from pathlib import Path
 
-from cluster import SCALE, Cluster, check, wait_until
+from cairntest import stored
+from cluster import SCALE, UNCOMPRESSED, Cluster, check, wait_until
 from disks import LIMIT_S, Local, Writer
 
 SMALL = {"log.max.bytes": "128M"}
 # A small node is full at 33 MB, and takes the batches of its leaders up to 84 MB.
-CONFIG = {"log.file.bytes": "8M", "log.reserve.bytes": "96M"}
+CONFIG = {**UNCOMPRESSED, "log.file.bytes": "8M", "log.reserve.bytes": "96M"}
 MEGABYTE = 100  # records
 
 
@@ -22,13 +22,7 @@ def write(cairn, begin, end):
 
 
 def has_stored(node, offset):
-    for path in Path(node.data_dir).glob("shard-*/wal-*.log"):
-        try:
-            if value(offset)[:20].encode() in path.read_bytes():
-                return True
-        except FileNotFoundError:  # the node has just dropped it
-            pass
-    return False
+    return stored.files_with(node.data_dir, value(offset)[:20])
 
 
 def read_offsets(cairn):

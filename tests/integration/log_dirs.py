@@ -16,6 +16,9 @@ import sys
 import urllib.request
 from pathlib import Path
 
+sys.path.append(str(Path(__file__).resolve().parents[1]))
+
+from cairntest import stored
 from cluster import PORTS, Cluster, Node, check, free_ports, say, wait_until
 from disks import LIMIT_S, Writer
 from run import Environment
@@ -157,8 +160,8 @@ class Records:
 
 
 def partitions_on(disk):
-    data = b"".join(path.read_bytes() for path in disk.log().glob("wal-*.log"))
-    return sorted({int(number) for number in re.findall(rb"<first-(\d)>", data)})
+    partitions = {f"<first-{number}>": number for number in range(PARTITIONS)}
+    return sorted(partitions[text] for text in stored.search(disk.log(), *partitions))
 
 
 def fsck(cluster, status, *flags):

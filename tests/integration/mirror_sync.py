@@ -5,11 +5,11 @@ import http.server
 import json
 import pathlib
 import re
-import subprocess
 import threading
 import urllib.error
 import urllib.request
 
+from cairntest import stored
 from cluster import check, newest_version, wait_until
 from locksmith import Locksmith
 from mirrors import DIRECT, LIMIT_S, same
@@ -209,8 +209,7 @@ def mirror_sync(env):
         target.run("mirror alter east --registry " + registry)
         changes_follow(source, target)
         own = both_sides_register(source, target)
-        found = subprocess.run(["grep", "-rlF", PASSWORD, target.cluster.dir], capture_output=True, check=False)
-        same("the files with the password", found.stdout, b"")
+        same("the files with the password", stored.files_with(target.cluster.dir, PASSWORD), [])
 
         file = pathlib.Path(target.cluster.dir, "token.properties")
         file.write_text(TOKEN_FILE + "schema.registry.url=http://127.0.0.1:%d" % guard.server_port)

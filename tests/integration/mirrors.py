@@ -8,6 +8,7 @@ import subprocess
 import sys
 import urllib.request
 
+from cairntest import stored
 from cluster import check, free_ports, newest_version, wait_until
 from locksmith import Locksmith
 from monitoring import scrape, total
@@ -346,8 +347,8 @@ def nothing_leaks(target):
         wait_until("the node has only the new password", lambda node=node: has_only_rotated(node), LIMIT_S)
         same("its mode", stat.S_IMODE(secret_files(node)[0].stat().st_mode), 0o600)
         check(ROTATED not in scrape(node), "the metrics have the password")
-    found = subprocess.run(["grep", "-rlF", ROTATED, target.cluster.dir], capture_output=True, text=True).stdout
-    same("other files with the password", [name for name in found.split() if "mirror-secrets-" not in name], [])
+    found = stored.files_with(target.cluster.dir, ROTATED)
+    same("other files with the password", [path for path in found if "mirror-secrets-" not in path.name], [])
     check(ROTATED not in target.run("mirror status old --json"), "the status has the password")
 
 

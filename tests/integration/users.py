@@ -7,6 +7,7 @@ import subprocess
 import time
 
 import wire
+from cairntest import stored
 from cluster import check, say, wait_until
 from locked import PASSWORD, Http, Issuer, Locked
 from wire import Kafka, Native
@@ -165,8 +166,8 @@ def logins(env):
         tenants_of_the_registry(cluster)
         writes_by_detours(cluster)
         locks_that_would_not_hold(cluster)
-        found = subprocess.run(["grep", "-rlF", "-D", "skip", PASSWORD, "node1", "node1.log"], cwd=cluster.dir, capture_output=True)
-        check(not found.stdout, "the password is in %s" % found.stdout)
+        found = stored.files_with(cluster.nodes[1].data_dir, PASSWORD)
+        check(not found and PASSWORD not in cluster.nodes[1].log(), "the password is in %s" % (found or "the node's log"))
         os.chmod(os.path.join(cluster.dir, "profile"), 0o644)
         cluster.cairn("user list", 2, "chmod 600", ALICE)
         check(cluster.nodes[1].term() == 0, "the node does not end well")

@@ -14,7 +14,7 @@ from check_layering import TOPS
 LIMITS = {
     "raft/wal/wal.h": 250,
     "raft/wal/wal_recovery.h": 350,
-    "raft/wal/wal_shares.h": 350,
+    "raft/wal/wal_account.h": 350,
     "raft/wal/wal_tuning.h": 350,
     "node/fsm/cluster_features.def": 200,
 }

@@ -11,7 +11,7 @@ from pathlib import Path
 
 import vm
 from block_log import FILES
-from cairntest import Cairn, check, native, wait_until
+from cairntest import Cairn, check, native, stored, wait_until
 from confluent_kafka import Producer
 
 HOST = vm.address(1)
@@ -151,8 +151,7 @@ class Image(Node):
 
     def markers(self):
         """Those of the history's markers that are in any file of the first disk."""
-        search = ["grep", "-raohFs", *(f"-e{marker}" for marker in self.history.markers), Path(DIRS[0]).parent]
-        return set(subprocess.run(search, stdout=subprocess.PIPE, text=True).stdout.split()) if search[3:] else set()
+        return set(stored.search(Path(DIRS[0]).parent, *self.history.markers)) if self.history.markers else set()
 
     def check_records(self):
         """Everything acknowledged must be there, and nothing that was not sent or is deleted. Returns the records."""

@@ -1,7 +1,7 @@
 # The simulated world, and its own tests. Whole clusters on top of it come as a program of their own.
-cairn_room(cairn_sim_env FOLDERS world LIBS cairn_env cairn_base cairn_tls)
+cairn_room(cairn_sim_env FOLDERS world LIBS cairn_env cairn_base cairn_tls PkgConfig::ZSTD)
 
-foreach(part disk lies loop net swarm)
+foreach(part disk lies loop net search swarm)
     cairn_test(test_sim_${part} SOURCES world/test_sim_${part}.c LIBS cairn_sim_env)
 endforeach()
 

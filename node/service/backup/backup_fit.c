@@ -34,7 +34,7 @@ static void compare_sizes(struct task *t)
         return;
     }
     *(uint64_t *)job_state(t) = l->base->self.name.point;
-    space_plan_init(&round->plan, t->service, round->reports.nodes, round->reports.n, WAL_LEVEL_AGAIN, true);
+    space_plan_init(&round->plan, t->service, round->reports.nodes, round->reports.n, WAL_LEVEL_FILL, true);
     list_for_each (pos, metadata_fsm_topics(service_metadata(t->service))) {
         const struct metadata_topic *topic = list_entry(pos, struct metadata_topic, link);
         placement_begin_topic(round->plan.nodes, round->plan.n, NULL);

@@ -21,7 +21,7 @@ static int64_t helpful_bytes(const struct check *c, uint32_t shards)
             limit += s->log_bytes_max;
         }
     }
-    return (int64_t)((live > limit ? live - limit : 0) + (limit / 100 * (100 - WAL_LEVEL_AGAIN)));
+    return (int64_t)((live > limit ? live - limit : 0) + (limit / 100 * (100 - WAL_LEVEL_FILL)));
 }
 
 void check_advise_disk_move(const struct check *c, uint32_t shards, uint32_t crowded, struct check_finding *f)

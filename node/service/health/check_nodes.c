@@ -29,14 +29,14 @@
     "if most nodes have no usable copy, send this to one that has (--bootstrap): cairn partition recover "             \
     "__cluster_metadata/0 --dry-run"
 
-static uint64_t used_percent(const struct shard_stats *s)
+static uint64_t live_percent(const struct shard_stats *s)
 {
-    return s->log_bytes * 100 / (s->log_bytes_max + 1);
+    return (s->log_bytes - s->log_dead_bytes) * 100 / (s->log_bytes_max + 1);
 }
 
 static bool is_fuller(const struct shard_stats *a, const struct shard_stats *b)
 {
-    return a->log_full != b->log_full ? a->log_full != 0 : used_percent(a) > used_percent(b);
+    return a->log_full != b->log_full ? a->log_full != 0 : live_percent(a) > live_percent(b);
 }
 
 struct topic_usage {
@@ -164,6 +164,7 @@ static void check_log_dir(struct check *c, const char *dir, uint32_t shards)
     uint64_t log_bytes = 0;
     uint32_t worst = (uint32_t)__builtin_ctz(shards);
     uint32_t n_full = 0;
+    bool holds_producers = false;
     uint32_t limited_by_disk = 0; /* these may be on the same file system, which only the finding disk_full knows */
     bool named = service_has_log_dirs(c->service);
     char log[ENV_PATH_MAX + 96];
@@ -174,16 +175,17 @@ static void check_log_dir(struct check *c, const char *dir, uint32_t shards)
         limited_by_disk |= s->log_max_by_disk ? 1U << i : 0;
         if ((shards >> i & 1) == 0) {
             /* A rebalance looks at whole nodes, so it relieves none whose other disks have room. */
-            add_node = used_percent(s) < WAL_LEVEL_WARN ? "" : add_node;
+            add_node = live_percent(s) < WAL_LEVEL_WARN ? "" : add_node;
             continue;
         }
         log_bytes += s->log_bytes;
         n_full += s->log_full != 0;
+        holds_producers |= s->log_holds_producers;
         worst = is_fuller(s, &c->survey->shards[worst].stats.stats) ? i : worst;
         full_in_s = s->log_full_in_s < full_in_s ? s->log_full_in_s : full_in_s;
     }
     const struct shard_stats *fullest = &c->survey->shards[worst].stats.stats;
-    uint64_t percent = used_percent(fullest);
+    uint64_t percent = live_percent(fullest);
     snprintf(log, sizeof log, "The log of node %u%s%s", self, named ? " in " : "", named ? dir : "");
     if (fullest->log_max_by_disk && !MUTANT(REMEDY_IGNORES_DISK)) {
         snprintf(fix, sizeof fix,
@@ -203,6 +205,10 @@ static void check_log_dir(struct check *c, const char *dir, uint32_t shards)
     }
     if (n_full > 0) {
         f = check_add(c, CHECK_ERROR, "log_full", fix, "%s is full, and refuses records", log);
+    } else if (holds_producers) {
+        f = check_add(c, CHECK_WARNING, "log_filling", fix,
+                      "%s is %" PRIu64 "%% full, and producers wait for its cleaner to free or compress the rest", log,
+                      percent);
     } else if (percent >= WAL_LEVEL_WARN) {
         f = check_add(c, CHECK_WARNING, "log_filling", fix, "%s is %" PRIu64 "%% full", log, percent);
     } else if (full_in_s < FULL_SOON_S) {

@@ -50,7 +50,7 @@ static void run_on_shard(struct shard *shard, struct shard_op *op)
     wal_space(shard_wal(shard), &space);
     part->kept_bytes = space.kept_bytes;
     wal_stats(shard_wal(shard), &part->wal);
-    part->freeable_bytes = wal_freeable_bytes(shard_wal(shard));
+    part->freeable_bytes = space.own_dead_bytes;
     group_host_stats(shard_host(shard), &part->host);
     part->sizes = partition_sizes(shard, &part->n_sizes);
     if (part->n_sizes > 0) {

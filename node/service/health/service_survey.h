@@ -49,7 +49,7 @@ struct survey_partition {
 struct survey_shard {
     struct shard_stats_op stats;
     struct wal_stats wal;
-    uint64_t freeable_bytes; /* see wal_freeable_bytes() */
+    uint64_t freeable_bytes; /* wal_space.own_dead_bytes */
     uint64_t kept_bytes;     /* see struct wal_space */
     struct group_host_stats host;
     struct partition_size *sizes; /* of what the shard leads, sorted by group */

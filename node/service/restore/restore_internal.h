@@ -126,7 +126,7 @@ static inline bool restore_is_whole(const Cairn__Native__RestoreSpec *spec)
 /* Of a log that a restore may fill. Beside other topics, it leaves room for their producers. */
 static inline unsigned restore_fill_percent(const Cairn__Native__RestoreSpec *spec)
 {
-    return restore_is_whole(spec) ? WAL_LEVEL_AGAIN : WAL_LEVEL_WARN;
+    return restore_is_whole(spec) ? WAL_LEVEL_FILL : WAL_LEVEL_WARN;
 }
 
 static inline const char *restore_name(const Cairn__Native__RestoreSpec *spec, const struct metadata_topic *t)

@@ -252,7 +252,7 @@ static enum group_keep what_to_keep(const struct backup_shard *b)
     bool makes_progress =
         b->stored_ms != 0 && env_now_ms(b->shard->env) - b->stored_ms <= PROGRESS_INTERVALS * b->interval_ms;
     bool is_compacting = env_now_ms(b->shard->env) < b->shard->directory->compacting_until_ms;
-    bool has_room = log_space_is_below(b->shard, is_compacting ? WAL_LEVEL_HOLD_PASS : WAL_LEVEL_HOLD);
+    bool has_room = log_space_is_below(b->shard, is_compacting ? 100 - WAL_LEVEL_MARGIN : WAL_LEVEL_HIGH);
     if (has_room && (makes_progress || MUTANT(LOW_SPACE_AWAITS_BUCKET)) && !MUTANT(LOW_SPACE_STOPS_BACKUP)) {
         return GROUP_KEEP_UNEXPORTED;
     }

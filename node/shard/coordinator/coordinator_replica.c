@@ -345,7 +345,7 @@ void coordinator_op_run(struct shard *shard, struct shard_op *shard_op)
     struct coordinator_replica *r = coordinator_replica_find(shard, op->group);
     int rv = coordinator_replica_check(r);
     if (rv == 0 && op->verb == COORDINATOR_COMMIT) {
-        rv = wal_accepts_in_reserve(shard->wal, WAL_SHARE_COMMITS);
+        rv = wal_room(shard->wal, WAL_FOR_COMMITS, 0) == 0 ? 0 : ERR_NO_SPACE;
     }
     if (rv == 0 && !group_confirmed(r->replica.group) && !MUTANT(COORDINATE_BEFORE_BARRIER)) {
         op->barrier.done = confirmed;
@@ -547,7 +547,7 @@ static void on_abandon(struct replica *replica)
 const struct replica_kind coordinator_kind = {
     .id = REPLICA_COORDINATOR,
     .fsm = &consumer_groups_kind,
-    .reserve_share = WAL_SHARE_COORDINATOR,
+    .wal_writer = WAL_FOR_COMMANDS,
     .new = coordinator_replica_new,
     .free = coordinator_replica_free,
     .apply = on_apply,

@@ -222,18 +222,16 @@ static void begin_seal(struct partition *p, const struct once_state *s, uint64_t
  * the log's checkpoint. Once that makes the log's own files grow, merges free space, and may use the reserve (I8). */
 static bool may_merge(const struct partition *p, uint64_t values, uint64_t bytes)
 {
-    const struct wal *wal = p->replica.shard->wal;
-    struct wal_space space;
+    struct wal *wal = p->replica.shard->wal;
 
     for (const struct sealed_file *f = sealed_files(p->replica.group); f != NULL; f = f->next) {
         if (!f->whole && f->end - f->begin == values) {
             return false;
         }
     }
-    wal_space(wal, &space);
-    return space.used_bytes + 2 * bytes <= space.limit_bytes ||
-           (wal_has_large_checkpoint(wal) && wal_fits_in_reserve(wal, WAL_SHARE_SEALED, 2 * bytes) &&
-            !MUTANT(SEALED_FILES_FILL_CHECKPOINT));
+    bool frees_space = wal_has_large_checkpoint(wal) && !MUTANT(SEALED_FILES_FILL_CHECKPOINT);
+
+    return wal_room(wal, frees_space ? WAL_FOR_EXTRACTS : WAL_FOR_RECORDS, 2 * bytes) == 0;
 }
 
 /* Merge @first with the files after it, if together they make a file of the next size. */

@@ -13,7 +13,7 @@
 #include "proto/base/mutant.h"
 #include "raft/group/copy/copy.h"
 #include "raft/group/export.h"
-#include "raft/wal/wal_purge.h"
+#include "raft/wal/wal.h"
 
 #define PACED_STEP_BYTES (64u << 10)
 #define PACED_IDLE_MS 1000 /* after so long without batches, there are no producers to yield to */
@@ -138,25 +138,23 @@ static bool yields(struct compactor *c)
            !group_extract_disturbs(c->partition->replica.group, 0);
 }
 
-/* What a head has freed is free only when the cleaner has dropped its files. Passes are faster than the cleaner, so
- * they would fill the log, whether one has many segments or many follow each other. But a pass that waits for longer
- * than the cleaner works falls behind the producers, whose new records then fill the log. */
+/* What a head has freed is free only when the cleaner has dropped its files, and what a pass writes shrinks only when it
+ * is packed. Passes are faster than both, so they would fill the log. But a pass that waits for long falls behind the
+ * producers, whose new records then fill the log. */
 static bool awaits_cleaner(struct compactor *c)
 {
     struct shard *shard = shard_of(c);
     uint64_t waited_ms = env_now_ms(shard->env) - c->head_ms;
-    struct wal_space space;
+    uint64_t bytes = (uint64_t)c->segment_bytes;
 
-    wal_space(shard->wal, &space);
-    uint64_t percent = MUTANT(PASSES_OUTRUN_CLEANER) ? 100 : WAL_LEVEL_AGAIN;
-    if (c->head_ms == 0 || space.used_bytes + (uint64_t)c->segment_bytes <= space.limit_bytes / 100 * percent) {
+    if (c->head_ms == 0) {
         return false;
     }
     if (!group_extract_has_room(c->partition->replica.group)) {
         return waited_ms < COMPACTOR_ROOM_MS;
     }
-    return waited_ms < COMPACTOR_CLEANER_MS &&
-           (MUTANT(PASS_AWAITS_IDLE_CLEANER) ? wal_cleaner_is_busy(shard->wal) : wal_clean_now(shard->wal));
+    return waited_ms < COMPACTOR_CLEANER_MS && !MUTANT(PASSES_OUTRUN_CLEANER) &&
+           (wal_room(shard->wal, WAL_FOR_BULK, bytes) == ERR_BUSY || wal_room(shard->wal, WAL_FOR_RECORDS, bytes) == ERR_BUSY);
 }
 
 static bool is_rewritten(const struct partition *p)
@@ -175,8 +173,7 @@ static bool awaits_room(struct compactor *c)
     if (!c->paced || pass_room_left_bytes(c->partition) > 0) {
         return false;
     }
-    pass_room_give_back(shard);
-    if (wal_cleaner_is_busy(shard->wal) && list_empty(&c->held) && waited_ms < PACED_CLEANER_MS) {
+    if (pass_room_awaits_cleaner(c->partition) && list_empty(&c->held) && waited_ms < PACED_CLEANER_MS) {
         return true;
     }
     /* Otherwise it would take one small step after each such wait, and hold up all other passes. */
@@ -259,7 +256,7 @@ static bool waits_despite_low_space(const struct partition *p, uint64_t index)
     struct group *g = p->replica.group;
     struct group_health health;
 
-    if (group_full_voter(g) != 0 || (!log_space_is_below(p->replica.shard, WAL_LEVEL_HOLD) && !MUTANT(PASS_WAITS_UNTIL_FULL))) {
+    if (group_full_voter(g) != 0 || (!log_space_is_below(p->replica.shard, WAL_LEVEL_HIGH) && !MUTANT(PASS_WAITS_UNTIL_FULL))) {
         return false;
     }
     group_health(g, &health);
@@ -413,9 +410,6 @@ static void end(struct compactor *c)
     if (p != NULL && c->status != 0) {
         group_extract_cancel(p->replica.group, c->ticket);
     }
-    if (c->paced) {
-        pass_room_give_back(shard_of(c));
-    }
     pass_room_end_turn(shard_of(c));
     compaction_pass_free(c->pass);
     c->pass = NULL;
@@ -513,8 +507,7 @@ static void keep_room(struct compactor *c)
     int64_t bytes = MAX(copy_bytes(c->largest), copy_bytes(c->partition));
 
     bytes -= c->pass != NULL ? c->written_bytes : 0;
-    wal_keep_room(shard_of(c)->wal, bytes > 0 ? (uint64_t)bytes : 0);
-    wal_keep_room_in_doubt(shard_of(c)->wal, (uint64_t)doubtful_bytes(c->largest_in_doubt));
+    wal_keep_room(shard_of(c)->wal, bytes > 0 ? (uint64_t)bytes : 0, (uint64_t)doubtful_bytes(c->largest_in_doubt));
 }
 
 void compactor_measure(struct partition *p)

@@ -99,15 +99,17 @@ static void wait_for_room(struct partition *p, struct partition_produce *produce
 }
 
 /* False: the batch must wait for the cleaner, so that the log does not fill up. partition_wake_waiting() follows. */
-static bool log_space_admits(struct partition *p)
+static bool log_space_admits(struct partition *p, uint32_t size)
 {
     struct shard *shard = p->replica.shard;
 
-    if (!log_space_awaits_cleaner(shard)) {
+    if (!log_space_awaits_cleaner(shard, size)) {
         return true;
     }
     if (list_empty(&p->held_link)) {
         list_push_back(&shard_partitions(shard)->held_for_cleaner, &p->held_link);
+        shard->stats.cleaner_holds++;
+        shard->log_wait.held_ms = env_now_ms(shard->env);
     }
     return false;
 }
@@ -116,7 +118,7 @@ void partition_wake_held(struct shard *shard)
 {
     struct list *held = &shard_partitions(shard)->held_for_cleaner;
 
-    while (!list_empty(held) && !log_space_awaits_cleaner(shard)) {
+    while (!list_empty(held) && !log_space_awaits_cleaner(shard, 0)) {
         partition_wake_waiting(list_entry(list_pop_front(held), struct partition, held_link));
     }
 }
@@ -127,7 +129,7 @@ static bool may_go_on(struct partition *p, const struct partition_produce *produ
     int held = 0;
 
     FEATURES_ASK(held, admit, p);
-    return held == 0 && log_space_admits(p) && compactor_admits(p, produce->size);
+    return held == 0 && log_space_admits(p, produce->size) && compactor_admits(p, produce->size);
 }
 
 static struct partition_produce *first_waiting(const struct partition *p)
@@ -190,7 +192,7 @@ static int propose(struct partition *p, struct partition_produce *produce, const
     struct entry *entry;
     assert(p->replica.ready && produce->term == p->replica.term);
     /* Check the space only for new batches. The retry of a committed batch is acknowledged even if the log is full. */
-    int rv = log_space_accepts(p->replica.shard, produce->text);
+    int rv = log_space_reserve(p->replica.shard, produce->size, produce->text);
     uint32_t full = rv == 0 ? group_full_voter(p->replica.group) : 0;
 
     if (full != 0) {

@@ -283,8 +283,23 @@ static void check_replica(struct replica *r)
     }
 }
 
+/* Once the log has been cut, the age of its oldest batch also reflects retention.bytes, DeleteRecords and tiering. */
+static void state_lifetime(const struct partition *p)
+{
+    size_t first = batch_index_log_begin(&p->index);
+    int64_t ms = p->settings.retention.ms;
+
+    if (first < p->index.n && p->index.parts[first].base_offset > 0) {
+        ms = MAX(env_wall_ms(p->replica.shard->env) - p->index.parts[first].appended_ms, 1);
+    }
+    group_set_lifetime(p->replica.group, (uint64_t)MAX(ms, 0));
+}
+
 static void check_often(struct partition *p)
 {
+    if (p->replica.group != NULL) {
+        state_lifetime(p);
+    }
     p->compaction_pause -= p->compaction_pause > 0;
     if (p->is_delayed) { /* the last of these checks comes after the end of the delay */
         p->is_delayed = delay_lasts(p);

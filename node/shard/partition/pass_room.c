@@ -5,46 +5,37 @@
 
 #include "node/shard/partition/partition_internal.h"
 #include "proto/base/mutant.h"
-#include "raft/wal/wal_purge.h"
+#include "raft/wal/wal.h"
 
-#define OVERDRAWN_PERCENT 2
-
-static bool is_full(const struct wal_space *space)
+static bool is_full(const struct partition *p)
 {
-    return space->used_bytes > space->limit_bytes;
+    return wal_is_full(p->replica.shard->wal) || MUTANT(ERASE_TAKES_PRODUCERS_ROOM);
 }
 
-/* The rest is for producers and for the cleaners, whose part matters only in a log of few files. But the import of a
- * restore may itself fill the log up to that level, and nobody can read or write until the pass has run. */
-static uint64_t level_bytes(const struct partition *p, const struct wal_space *space)
+/* The import of a restore may itself fill the log up to WAL_LEVEL_FILL, and nobody can write until the pass has run. */
+static enum wal_writer writer_of(const struct partition *p)
 {
-    if (follow_state_of(p->fsm)->frozen && (p->restores_all_topics || MUTANT(RESTORED_PASS_TAKES_PRODUCERS_ROOM)) &&
-        !MUTANT(RESTORED_PASS_LACKS_ROOM)) {
-        return space->limit_bytes;
-    }
-    uint64_t percent_bytes = space->limit_bytes / 100;
-    uint64_t bytes = space->limit_bytes - MIN(space->limit_bytes, wal_cleaners_room_bytes(p->replica.shard->wal));
+    bool is_restored = follow_state_of(p->fsm)->frozen && !MUTANT(RESTORED_PASS_LACKS_ROOM) &&
+                       (p->restores_all_topics || MUTANT(RESTORED_PASS_TAKES_PRODUCERS_ROOM));
 
-    return MAX(MIN(bytes, percent_bytes * WAL_LEVEL_AGAIN), percent_bytes * WAL_LEVEL_COPY);
+    return is_restored || is_full(p) ? WAL_FOR_RECORDS : WAL_FOR_BULK;
 }
 
-/* Up to how many used bytes a pass of @p may fill the log. The room that is kept for passes counts if it is kept for
- * this partition, or if the log refuses records anyway. */
-static uint64_t ceiling_bytes(const struct partition *p, const struct wal_space *space)
+/* The room that is kept for passes counts if it is kept for this partition, or if the log refuses records anyway. */
+static uint64_t kept_bytes(const struct partition *p, const struct wal_space *space)
 {
-    if (is_full(space) || MUTANT(ERASE_TAKES_PRODUCERS_ROOM)) {
-        return space->limit_bytes + space->kept_bytes;
-    }
-    return level_bytes(p, space) + (compactor_spare_bytes(p) > 0 ? space->kept_bytes : 0);
+    return is_full(p) || compactor_spare_bytes(p) > 0 ? space->kept_bytes : 0;
 }
 
 uint64_t pass_room_bytes(const struct partition *p)
 {
+    const struct wal *wal = p->replica.shard->wal;
     struct wal_space space;
 
-    wal_space(p->replica.shard->wal, &space);
-    uint64_t ceiling = ceiling_bytes(p, &space);
-    return ceiling - MIN(ceiling, space.used_bytes - space.dead_bytes);
+    wal_space(wal, &space);
+    int64_t bytes = wal_room_bytes(wal, writer_of(p)) + (int64_t)(space.dead_bytes + kept_bytes(p, &space));
+
+    return (uint64_t)MAX(bytes, 0);
 }
 
 int pass_room_request(struct partition *p, int64_t end)
@@ -53,20 +44,11 @@ int pass_room_request(struct partition *p, int64_t end)
     uint64_t bytes = (uint64_t)compactor_copy_bytes(p, end);
     struct wal_space space;
 
-    if (bytes > pass_room_bytes(p)) {
-        return ERR_NO_SPACE;
-    }
     wal_space(wal, &space);
-    uint64_t ceiling = ceiling_bytes(p, &space);
-    if (space.used_bytes + bytes <= ceiling || is_full(&space) || MUTANT(ERASE_TAKES_PRODUCERS_ROOM)) {
-        return 0;
+    if (is_full(p) || bytes <= kept_bytes(p, &space)) {
+        return bytes <= pass_room_bytes(p) ? 0 : ERR_NO_SPACE;
     }
-    wal_make_room(wal, ceiling - MIN(ceiling, bytes));
-    /* Under steady writes the cleaner is always busy, also if it can never free enough. */
-    uint64_t least_bytes = space.used_bytes - space.dead_bytes + wal_staying_bytes(wal);
-    bool may_fit = least_bytes + bytes <= ceiling || MUTANT(ERASE_WAITS_FOR_FUTILE_CLEANER);
-
-    return may_fit && wal_cleaner_is_busy(wal) ? ERR_BUSY : ERR_NO_SPACE;
+    return wal_room(wal, writer_of(p), bytes - kept_bytes(p, &space));
 }
 
 /* Whether such a pass on each shard would make the log nearly full. */
@@ -77,7 +59,7 @@ static bool is_shared(const struct partition *p, int64_t end)
 
     wal_space(shard->wal, &space);
     uint64_t bytes = shard->set->count * (uint64_t)compactor_copy_bytes(p, end);
-    return space.used_bytes + bytes > space.limit_bytes / 100 * WAL_LEVEL_CLEAN;
+    return space.used_bytes + bytes > wal_level_bytes(&space, WAL_LEVEL_WARN);
 }
 
 bool pass_room_take_turn(struct partition *p)
@@ -103,29 +85,19 @@ void pass_room_end_turn(struct shard *shard)
 
 uint64_t pass_room_left_bytes(const struct partition *p)
 {
-    struct wal_space space;
+    return is_full(p) ? UINT64_MAX : (uint64_t)MAX(wal_room_bytes(p->replica.shard->wal, writer_of(p)), 0);
+}
 
-    wal_space(p->replica.shard->wal, &space);
-    uint64_t ceiling = level_bytes(p, &space);
-    if (is_full(&space) || MUTANT(ERASE_TAKES_PRODUCERS_ROOM)) {
-        return UINT64_MAX;
-    }
-    return ceiling - MIN(ceiling, space.used_bytes);
+bool pass_room_awaits_cleaner(const struct partition *p)
+{
+    return wal_room(p->replica.shard->wal, writer_of(p), 1) == ERR_BUSY;
 }
 
 bool pass_room_is_overdrawn(const struct partition *p)
 {
+    const struct wal *wal = p->replica.shard->wal;
     struct wal_space space;
 
-    wal_space(p->replica.shard->wal, &space);
-    return pass_room_left_bytes(p) == 0 &&
-           space.used_bytes >= level_bytes(p, &space) + (space.limit_bytes / 100 * OVERDRAWN_PERCENT);
-}
-
-void pass_room_give_back(struct shard *shard)
-{
-    struct wal_space space;
-
-    wal_space(shard->wal, &space);
-    wal_make_room(shard->wal, space.limit_bytes / 100 * WAL_LEVEL_BEHIND);
+    wal_space(wal, &space);
+    return !is_full(p) && -wal_room_bytes(wal, writer_of(p)) >= (int64_t)wal_level_bytes(&space, WAL_LEVEL_MARGIN);
 }

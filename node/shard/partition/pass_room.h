@@ -1,5 +1,5 @@
 /* Space for the passes that an erasure causes. They free next to nothing, so they get only the room that producers do
- * not need: at most up to WAL_LEVEL_AGAIN, and none of the reserve. While a restore has frozen all topics, there are no
+ * not need: at most up to WAL_LEVEL_FILL, and none of the reserve. While a restore has frozen all topics, there are no
  * producers, and they get the whole limit. The shard's thread only. */
 #ifndef CAIRN_SHARD_PASS_ROOM_H
 #define CAIRN_SHARD_PASS_ROOM_H
@@ -24,7 +24,6 @@ void pass_room_end_turn(struct shard *shard);
 /* What a running pass may still write. UINT64_MAX: the log refuses records anyway. */
 uint64_t pass_room_left_bytes(const struct partition *p);
 bool pass_room_is_overdrawn(const struct partition *p); /* by more than the error of an estimate */
-/* Lets the cleaner free what passes have replaced, if the log is short of room. */
-void pass_room_give_back(struct shard *shard);
+bool pass_room_awaits_cleaner(const struct partition *p); /* none is left, but dead bytes are in the way */
 
 #endif

@@ -51,7 +51,7 @@ static bool is_nearly_full(struct shard *shard, const struct import_job *job)
 
     wal_space(shard_wal(shard), &space);
     uint64_t live_bytes = space.used_bytes - MIN(space.dead_bytes, space.used_bytes);
-    return wal_accepts(shard_wal(shard)) != 0 || live_bytes > space.limit_bytes / 100 * job->fill_percent;
+    return wal_is_full(shard_wal(shard)) || live_bytes > space.limit_bytes / 100 * job->fill_percent;
 }
 
 static int end_skipping(struct partition_import *import)

@@ -345,7 +345,7 @@ uint64_t copy_room(struct group_peer *peer)
 {
     struct group *g = peer->group;
     const struct group_throttle *t = g->host->params.throttle;
-    uint64_t rate = t != NULL && g->reserve_share != WAL_SHARE_METADATA ? t->bytes_per_s : 0;
+    uint64_t rate = t != NULL && g->wal_writer != WAL_FOR_METADATA ? t->bytes_per_s : 0;
     uint64_t left_bytes = copy_left_bytes(peer, peer->sent);
 
     if (rate == 0 || !lacks_much(peer, left_bytes)) {

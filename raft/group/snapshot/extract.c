@@ -384,26 +384,25 @@ static bool may_write(const struct group *g, uint64_t ticket)
 }
 
 /* Commands and snapshots keep reaching a full follower, and can use up the share of other extracts. */
-static enum wal_share share_of(const struct group *g)
+static enum wal_writer writer_of(const struct group *g)
 {
-    return install_merges(g) && !MUTANT(MERGE_HAS_NO_ROOM) ? WAL_SHARE_MERGE : WAL_SHARE_EXTRACT;
+    return install_merges(g) && !MUTANT(MERGE_HAS_NO_ROOM) ? WAL_FOR_MERGES : WAL_FOR_EXTRACTS;
 }
 
 bool group_extract_has_room(const struct group *g)
 {
-    return wal_accepts_in_reserve(g->host->wal, share_of(g)) == 0 &&
-           (wal_cleaner_fits_on_disk(g->host->wal) || MUTANT(EXTRACT_FILLS_DISK));
+    return wal_room(g->host->wal, writer_of(g), 0) == 0;
 }
 
 /* The last step that a share admits can be larger than the rest of a small reserve. */
-static bool fits_on_disk(const struct group *g, struct entry *const *entries, uint32_t n)
+static bool reserve_step(const struct group *g, struct entry *const *entries, uint32_t n)
 {
     uint64_t bytes = 0;
 
     for (uint32_t i = 0; i < n; i++) {
         bytes += entry_log_bytes(entries[i]->length);
     }
-    return wal_fits_on_disk(g->host->wal, bytes) || MUTANT(EXTRACT_FILLS_DISK);
+    return wal_reserve(g->host->wal, WAL_FOR_STEPS, bytes) == 0 || MUTANT(EXTRACT_FILLS_DISK);
 }
 
 int group_extract_add(struct group *g, uint64_t ticket, struct entry *const *entries, uint32_t n)
@@ -414,7 +413,7 @@ int group_extract_add(struct group *g, uint64_t ticket, struct entry *const *ent
     /* A merge claims its room for a whole piece. Failing within one would give up the segment, and begin it again. */
     bool has_room = install_merges(g) || group_extract_has_room(g);
 
-    if (!has_room || !fits_on_disk(g, entries, n)) {
+    if (!has_room || !reserve_step(g, entries, n)) {
         return ERR_NO_SPACE;
     }
     return n == 0 ? 0 : append(g, last_index(&g->extracts) + 1, entries, n);

@@ -323,7 +323,7 @@ static void begin(struct group *g, const struct core_message *offer)
     struct group_install *in;
 
     if (g->ops->restore == NULL || g->snapshots.taking != NULL ||
-        (g->reserve_share != WAL_SHARE_METADATA && wal_accepts_in_reserve(g->host->wal, WAL_SHARE_SNAPSHOT) != 0)) {
+        (g->wal_writer != WAL_FOR_METADATA && wal_room(g->host->wal, WAL_FOR_INSTALLS, 0) != 0)) {
         return;
     }
     in = calloc(1, sizeof(*in) - unused + sizeof(*offer) - unused);

@@ -135,7 +135,10 @@ static bool claim_room(struct group *g)
     bool is_claimed = host->now_ms < host->extracting.until_ms;
     bool is_own = is_claimed && host->extracting.group == g->id;
 
-    if (wal_accepts(host->wal) == 0) {
+    if (wal_room(host->wal, WAL_FOR_BULK, 0) == ERR_BUSY && !g->no_room.refuses && !MUTANT(COPIES_OUTRUN_CLEANER)) {
+        return false; /* it arrives unpacked, and would take the room of producers */
+    }
+    if (wal_room_bytes(host->wal, WAL_FOR_RECORDS) >= 0) {
         return true;
     }
     if ((is_own || !is_claimed) && group_extract_has_room(g)) {
@@ -270,7 +273,7 @@ static enum piece_use merge_piece(struct group *g, const struct state_message *m
 static bool must_merge(const struct group *g)
 {
     bool has_data = g->extracts.now.index != 0 || g->snapshots.log_bytes > group_extract_segment_bytes(g);
-    bool is_short = g->host->space == GROUP_SPACE_NEARLY_FULL || wal_accepts(g->host->wal) != 0 ||
+    bool is_short = g->host->space == GROUP_SPACE_NEARLY_FULL || wal_is_full(g->host->wal) ||
                     g->host->params.snapshots.always_merges;
 
     return install_merges(g) || (has_data && is_short && !MUTANT(MERGE_NEVER_FREES));

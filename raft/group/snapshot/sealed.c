@@ -192,8 +192,7 @@ static int may_write(const struct group *g)
     if (g->state != GROUP_OPEN || g->fail_err != 0) {
         return ERR_BUSY;
     }
-    return wal_cleaner_fits_on_disk(g->host->wal) ? wal_accepts_in_reserve(g->host->wal, WAL_SHARE_SEALED)
-                                                  : ERR_NO_SPACE;
+    return wal_room(g->host->wal, WAL_FOR_EXTRACTS, 0) == 0 ? 0 : ERR_NO_SPACE;
 }
 
 static int create_log(struct group *g, const struct sealed_file *f)

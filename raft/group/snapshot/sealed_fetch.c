@@ -211,7 +211,7 @@ static void ask(struct group *g, const struct sealed_file *begun)
         m.part = begun->parts;
     }
     peer = whom_to_ask(g, &m);
-    if (peer != NULL && peer->node != 0 && wal_accepts_in_reserve(g->host->wal, WAL_SHARE_SEALED) == 0) {
+    if (peer != NULL && peer->node != 0 && wal_room(g->host->wal, WAL_FOR_EXTRACTS, 0) == 0) {
         send(peer, &m, NULL, 0);
     }
 }

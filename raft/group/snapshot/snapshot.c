@@ -349,7 +349,7 @@ static bool fits_on_disk(const struct group *g)
 {
     uint64_t bytes = MAX(newest(&g->snapshots).bytes, g->snapshots.transient_bytes);
 
-    return wal_fits_on_disk(g->host->wal, bytes + bytes / snapshots_part_bytes(g) * entry_log_bytes(0)) ||
+    return wal_room(g->host->wal, WAL_FOR_STEPS, bytes + bytes / snapshots_part_bytes(g) * entry_log_bytes(0)) == 0 ||
            MUTANT(SNAPSHOT_FILLS_DISK);
 }
 
@@ -434,7 +434,7 @@ static void cut(struct group *g)
     /* After a start, only AppendEntries would tell the core that the restored state is committed. A follower that is
      * offered a snapshot gets none, but may need the room, even to begin the install. */
     if (core_commit(g->core) < base->index && base->index <= g->applied &&
-        (g->install != NULL || wal_accepts(g->host->wal) != 0) && core_learn_commit(g->core, g->applied) != 0) {
+        (g->install != NULL || wal_is_full(g->host->wal)) && core_learn_commit(g->core, g->applied) != 0) {
         return;
     }
     if (base->index > core_stored(g->core) || base->index > core_commit(g->core) || core_installing(g->core) ||

@@ -16,7 +16,6 @@ import json
 import os
 import pathlib
 import re
-import subprocess
 import sys
 import tempfile
 import threading
@@ -30,6 +29,7 @@ sys.path[:0] = [os.path.join(HERE, ".."), os.path.join(HERE, "../../integration"
 
 import clients  # noqa: E402
 import libraries  # noqa: E402
+from cairntest.stored import files_with  # noqa: E402
 from cluster import check, newest_version, say, wait_until  # noqa: E402
 from locksmith import Locksmith  # noqa: E402
 from mirror_sync import call, registry_url  # noqa: E402
@@ -217,15 +217,10 @@ def read_all(side):
         read(side, topic, {"avro": 4, "rotated": 4, "paths": 3}.get(topic, 2))
 
 
-def files_with(text, folder):
-    found = subprocess.run(["grep", "-rlF", text, folder], capture_output=True, check=False)
-    return found.stdout.split()
-
-
 def unreadable(side, bucket):
     for folder in side.cluster.dir, bucket:
-        check(files_with(SHOP, folder), "the clear field is not found in " + folder)
-        same("the files with the card", files_with(CARD, folder), [])
+        check(files_with(folder, SHOP), "the clear field is not found in " + folder)
+        same("the files with the card", files_with(folder, CARD), [])
     for topic in TOPICS:
         shown = side.get(side.cluster.nodes[1], f"/api/v1/topics/{topic}/records?schema=true", None)
         shown += side.run("consume --schema --json --topic " + topic, "plain")

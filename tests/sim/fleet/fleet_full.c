@@ -59,7 +59,7 @@ static unsigned shards_on(const struct full *f, unsigned i)
 static bool accepts_records(const struct full *f, unsigned i)
 {
     for (unsigned shard = 0; shard < shards_on(f, i); shard++) {
-        if (wal_accepts(shard_wal(shard_on(f, i, shard))) != 0) {
+        if (log_space_refuses(shard_on(f, i, shard))) {
             return false;
         }
     }

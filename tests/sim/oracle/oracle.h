@@ -39,6 +39,7 @@
     X(committed)          /* entries */                                                                                \
     X(truncated)          /* times that a log lost uncommitted entries to a leader's */                                \
     X(erasure_searches)   /* of a disk or the bucket, after a round */                                                 \
+    X(erasure_frames)     /* compressed runs that they have decoded */                                                 \
     X(erasure_gaps)       /* erased records that a reader has passed */                                                \
     X(tls_steps)          /* changes of peers.tls */                                                                   \
     X(digests)            /* states compared */                                                                        \
@@ -299,6 +300,7 @@ void oracle_producer_id(struct oracle *o, int64_t asked, int32_t asked_epoch, in
 /* The value of the record: who sent it, and bytes that depend only on its place in the run. */
 #define ORACLE_VALUE_MIN 16
 uint32_t oracle_value_size(const struct oracle *o, uint32_t stream, uint32_t seq);
+bool oracle_values_shrink(const struct oracle *o, uint32_t seq); /* whether record @seq of a stream is compressible */
 void oracle_value(const struct oracle *o, uint32_t stream, uint32_t seq, uint8_t *out); /* oracle_value_size() bytes */
 
 /* One consumer's position in one partition. */

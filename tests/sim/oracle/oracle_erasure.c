@@ -2,7 +2,6 @@
 
 #include <assert.h>
 #include <inttypes.h>
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/param.h>
@@ -17,6 +16,7 @@
 #include "tests/sim/oracle/oracle_check.h"
 #include "tests/sim/oracle/oracle_history.h"
 #include "tests/sim/world/bucket.h"
+#include "tests/sim/world/search.h"
 
 #define WATCHED_MAX 64
 
@@ -311,7 +311,6 @@ struct search {
     const struct metadata_erasure *erasure;
     const ErasureRound *round;
     struct sim_node *node;
-    const char *path;
 };
 
 static bool is_covered(const struct search *s, const struct deleted *d)
@@ -337,30 +336,32 @@ static const struct deleted *search_bytes(const struct search *s, const uint8_t 
     return NULL;
 }
 
-static void search_name(void *data, const char *name)
+static void search_file(void *data, const struct sim_content *content)
 {
-    struct search s = *(const struct search *)data;
-    char path[ENV_PATH_MAX];
-
-    (void)snprintf(path, sizeof path, "%s/%s", s.path, name);
-    uint64_t size = sim_node_file_size(s.node, path);
-    s.path = path;
-    if (size == UINT64_MAX) {
-        (void)sim_node_list(s.node, path, search_name, &s);
-        return;
-    }
-    uint8_t *bytes = malloc(size + 1);
-    assert(bytes != NULL);
+    const struct search *s = data;
     size_t position = 0;
-    const struct deleted *d = search_bytes(&s, bytes, sim_node_file_peek(s.node, path, 0, bytes, size), &position);
-    ORACLE_CHECK(s.oracle, d == NULL, "erasure: round %" PRIu64 " is complete, but %s:%s has %s at position %zu",
-                 s.round->id, sim_node_host(s.node), path, d->what, position);
-    free(bytes);
+    const struct deleted *d = search_bytes(s, content->bytes, content->size, &position);
+
+    s->oracle->counts.erasure_frames += content->depth > 0 && strstr(content->name, "/pack-") != NULL;
+    ORACLE_CHECK(s->oracle, d == NULL, "erasure: round %" PRIu64 " is complete, but %s:%s has %s at position %zu%s",
+                 s->round->id, sim_node_host(s->node), content->name, d->what, position,
+                 content->depth > 0 ? " of a zstd frame" : "");
+}
+
+static void search_object(void *data, const struct sim_content *content)
+{
+    const struct search *s = data;
+    size_t position = 0;
+    const struct deleted *d = search_bytes(s, content->bytes, content->size, &position);
+
+    ORACLE_CHECK_WITH(backup, s->oracle, d == NULL,
+                      "erasure: round %" PRIu64 " is complete, but the object %s has %s at position %zu%s",
+                      s->round->id, content->name, d->what, position, content->depth > 0 ? " of a zstd frame" : "");
 }
 
 void oracle_erasure_search(struct oracle *o, const struct metadata_erasure *e, struct sim_node *node)
 {
-    struct search s = {o, e, node != NULL ? &e->disks : &e->bucket, node, ""};
+    struct search s = {o, e, node != NULL ? &e->disks : &e->bucket, node};
 
     o->counts.erasure_judged++;
     const struct deleted *covered = o->erasure->deleted;
@@ -372,14 +373,10 @@ void oracle_erasure_search(struct oracle *o, const struct metadata_erasure *e, s
     }
     o->counts.erasure_searches++;
     if (node != NULL) {
-        (void)sim_node_list(node, "/", search_name, &s);
+        sim_search_files(node, "/", search_file, &s);
     }
     for (size_t i = 0; node == NULL && i < sim_bucket_size(o->world); i++) {
         const struct sim_bucket_object *object = sim_bucket_at(o->world, i);
-        size_t position = 0;
-        const struct deleted *d = search_bytes(&s, object->data, object->size, &position);
-        ORACLE_CHECK_WITH(backup, o, d == NULL,
-                          "erasure: round %" PRIu64 " is complete, but the object %s has %s at position %zu",
-                          s.round->id, object->key, d->what, position);
+        sim_search(&(struct sim_content){object->key, object->data, object->size, 0}, search_object, &s);
     }
 }

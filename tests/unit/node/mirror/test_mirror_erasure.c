@@ -15,6 +15,7 @@
 #include "node/shard/partition/partition_internal.h"
 #include "node/shard/schedule/schedule_status.h"
 #include "proto/record/record_builder.h"
+#include "tests/sim/world/search.h"
 #include "tests/unit/node/fixture/access_calls.h"
 #include "tests/unit/node/fixture/promotion_calls.h"
 
@@ -125,26 +126,10 @@ static void expect_only_the_other_customer(const char *name, int64_t offset, uin
     door_disconnect(c);
 }
 
-struct place {
-    struct sim_node *machine;
-    const char *path;
-};
-
 /* It finds values, and the keys of tombstones between their two lengths. */
-static void search(void *data, const char *name)
+static void search(void *data, const struct sim_content *content)
 {
-    struct place place = *(const struct place *)data;
-    char path[ENV_PATH_MAX];
-
-    (void)snprintf(path, sizeof path, "%s/%s", place.path, name);
-    uint64_t size = sim_node_file_size(place.machine, path);
-    if (size == UINT64_MAX) {
-        (void)sim_node_list(place.machine, path, search, &(struct place){place.machine, path});
-        return;
-    }
-    uint8_t *bytes = malloc(size + 1);
-    size = sim_node_file_peek(place.machine, path, 0, bytes, size);
-    for (uint8_t *at = bytes; at + sizeof(uint64_t) <= bytes + size; at++) {
+    for (const uint8_t *at = content->bytes; at + sizeof(uint64_t) <= content->bytes + content->size; at++) {
         uint64_t word;
         memcpy(&word, at, sizeof word);
         uint64_t n = at[0] == 8 && at[5] == 1 ? (uint32_t)(word >> 8) - KEY_BASE : UINT64_MAX;
@@ -153,7 +138,6 @@ static void search(void *data, const char *name)
             customers[n / 2].is_on_disks = true;
         }
     }
-    free(bytes);
 }
 
 static void judge(void)
@@ -167,7 +151,7 @@ static void judge(void)
             customers[step].is_on_disks = false;
         }
         for (unsigned i = 0; i < d.n; i++) {
-            (void)sim_node_list(d.nodes[i].machine, "/", search, &(struct place){d.nodes[i].machine, ""});
+            sim_search_files(d.nodes[i].machine, "/", search, NULL);
         }
     }
     for (uint32_t i = 0; i < e->n_results; i++) {

@@ -334,7 +334,7 @@ static void a_backup_goes_on_at_85_percent_and_a_dead_bucket_holds_nothing(void 
     sim_bucket_knobs(d.world)->down_until_ns = sim_world_now(d.world) + (3600 * SIM_S);
     pass_seconds(25);
     const struct group *g = leader_partition(&topic)->replica.group;
-    assert_in_range(used_percent(SOURCE), WAL_LEVEL_WARN, WAL_LEVEL_HOLD - 1);
+    assert_in_range(used_percent(SOURCE), WAL_LEVEL_WARN, WAL_LEVEL_HIGH - 1);
     assert_true(list_empty(&g->host->keeping));
 }
 

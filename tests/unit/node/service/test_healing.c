@@ -84,7 +84,7 @@ static void writes_go_on_while_the_node_stays_away(void **state)
 
 static bool exceeds_limit(void *unused)
 {
-    return d.nodes[LOST - 1].node != NULL && wal_accepts(shard_wal(shard_of_node(LOST, 0))) != 0;
+    return d.nodes[LOST - 1].node != NULL && wal_room_bytes(shard_wal(shard_of_node(LOST, 0)), WAL_FOR_RECORDS) < 0;
 }
 
 /* The replicas that it has lost are dead bytes among the others, and its cleaner reads slowly. */

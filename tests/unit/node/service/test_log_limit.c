@@ -22,9 +22,8 @@ static void a_large_message_leaves_a_follower_the_room_for_an_extract(void **sta
     wal_space(wal, &space);
     uint64_t free_bytes = space.limit_bytes - space.used_bytes;
     assert_true(free_bytes / 2 > d.log_reserve_bytes);
-    assert_true(wal_takes_at_once(wal, free_bytes / 2));
-    assert_true(wal_disk_has_room(wal, free_bytes + d.log_reserve_bytes));
-    assert_false(wal_takes_at_once(wal, free_bytes + d.log_reserve_bytes));
+    assert_in_range(wal_room_bytes(wal, WAL_FOR_REPLICAS), free_bytes / 2, free_bytes + d.log_reserve_bytes - 1);
+    assert_true(wal_room_bytes(wal, WAL_FOR_STEPS) >= (int64_t)(free_bytes + d.log_reserve_bytes));
 }
 
 static void a_follower_takes_only_the_part_of_a_message_that_fits(void **state)
@@ -56,7 +55,7 @@ static void a_follower_takes_no_batch_into_the_room_that_is_kept_for_compaction(
     struct entry *batch = &(struct entry){.index = last + 1, .kind = ENTRY_BATCH, .length = 100};
 
     assert_int_equal(space_takes(g, last, &batch, 1), 1);
-    wal_keep_room(shard_wal(shard_of_node(follower, 0)), LOG_BYTES / 2);
+    wal_keep_room(shard_wal(shard_of_node(follower, 0)), LOG_BYTES / 2, 0);
     assert_int_equal(space_takes(g, last, &batch, 1), 0);
 }
 

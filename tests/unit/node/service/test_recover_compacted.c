@@ -295,7 +295,7 @@ static bool merges_without_share_of_extracts(void *unused)
     assert_true(install_merges(replica_on(SURVIVOR)->replica.group)); /* or a segment was given up */
     struct wal *wal = shard_wal(replica_on(SURVIVOR)->replica.shard);
     wal->params.budget->max_bytes = 2 * d.log_max_bytes;
-    while (wal_accepts_in_reserve(wal, WAL_SHARE_EXTRACT) == 0) {
+    while (wal_room_bytes(wal, WAL_FOR_EXTRACTS) >= 0) {
         wal->params.budget->max_bytes -= 16 << 10;
     }
     return merged_segments() >= 5;

@@ -90,7 +90,7 @@ static void a_voter_that_the_majority_needs_is_not_throttled(void **state)
 /* From now on this node refuses batches, but takes commands. */
 static void fill_log(struct env *env, void *data)
 {
-    wal_keep_room(((struct member *)data)->wal, UINT64_C(4) << 30);
+    wal_keep_room(((struct member *)data)->wal, UINT64_C(4) << 30, 0);
 }
 
 /* Node 3 refuses the copies of groups 0 and 1. After them, node 2 needs one of group 2. */

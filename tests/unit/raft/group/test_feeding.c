@@ -221,12 +221,12 @@ static void a_follower_whose_disk_is_full_waits_and_catches_up(void **state)
 /* From now on this node refuses batches, but takes commands. */
 static void act_fill_log(struct env *env, void *data)
 {
-    wal_keep_room(((struct member *)data)->wal, UINT64_C(4) << 30);
+    wal_keep_room(((struct member *)data)->wal, UINT64_C(4) << 30, 0);
 }
 
 static void act_free_log(struct env *env, void *data)
 {
-    wal_keep_room(((struct member *)data)->wal, 0);
+    wal_keep_room(((struct member *)data)->wal, 0, 0);
 }
 
 static void act_remove_node_3(struct env *env, void *data)

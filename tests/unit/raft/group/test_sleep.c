@@ -618,7 +618,7 @@ static void keep_room(struct scene *s, const struct mgroup *mg, uint64_t bytes)
 {
     for (uint32_t i = 1; i <= SCENE_NODES; i++) {
         if (i != mg->member->node) {
-            wal_keep_room(s->members[i].wal, bytes);
+            wal_keep_room(s->members[i].wal, bytes, 0);
         }
     }
 }
@@ -646,14 +646,14 @@ static void a_dead_follower_does_not_count_as_one_with_room(void **state)
     struct mgroup *mg = asleep(s);
     uint32_t full = (mg->member->node % SCENE_NODES) + 1;
 
-    wal_keep_room(s->members[full].wal, UINT64_C(1) << 40);
+    wal_keep_room(s->members[full].wal, UINT64_C(1) << 40, 0);
     scene_put(s, mg, 2, 100);
     wait_asleep(s);
     assert_int_equal(group_full_voter(mg->g), 0);
     sim_node_kill(s->machines[(full % SCENE_NODES) + 1], SIM_END_KILL);
     sim_world_run_for(s->world, SETTLE);
     assert_int_equal(group_full_voter(mg->g), full);
-    wal_keep_room(s->members[full].wal, 0);
+    wal_keep_room(s->members[full].wal, 0, 0);
     assert_true(sim_world_run_until_true(s->world, followers_have_room, mg, SCENE_LIMIT));
     scene_free(s);
 }

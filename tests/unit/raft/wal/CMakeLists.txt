@@ -2,7 +2,7 @@
 add_library(wal_fixture STATIC fixture.c)
 target_link_libraries(wal_fixture PUBLIC cairn_flags cairn_wal cairn_sim_env PkgConfig::CMOCKA)
 
-foreach(part basic coalesce damage format index pace purge read recover space)
+foreach(part basic damage format index pace pack purge read recover space)
     cairn_test(test_wal_${part} SOURCES test_wal_${part}.c LIBS wal_fixture)
 endforeach()
 add_executable(test_wal_model test_wal_model.c)

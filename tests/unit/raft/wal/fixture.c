@@ -37,6 +37,10 @@ static void program_start(struct env *env, void *data)
     fx->params.dir = FX_DIR;
     fx->params.pool = fx->pool;
     fx->params.tuning.scrub_ms = 3600 * 1000; /* once, after the start */
+    if (fx->packs) {
+        fx->budget = (struct wal_budget){.n_logs = 1, .allows_packs = true};
+        fx->params.budget = &fx->budget;
+    }
     fx->wal = NULL;
     fx->open_status = wal_open(&fx->params, &fx->wal, &fx->recovery, fx->errmsg);
     if (fx->open_status == 0) {
@@ -182,6 +186,11 @@ bool fx_call(struct fx *fx, void (*fn)(struct fx *fx, void *arg), void *arg)
 
 static uint8_t byte_of(uint64_t group, uint64_t index, uint64_t term, uint32_t i)
 {
+    if ((group & (FX_RANDOM | FX_TEXT)) != 0) {
+        uint64_t x = ((group << 48) ^ (term << 40) ^ (index << 20) ^ (i / 8)) * 0xff51afd7ed558ccdull;
+        x = (x ^ (x >> 32)) * 0xc4ceb9fe1a85ec53ull;
+        return (uint8_t)((x ^ (x >> 29)) >> (i % 8 * 8)) & ((group & FX_RANDOM) != 0 ? 0xff : 3);
+    }
     return (uint8_t)((group * 31 + index * 7 + term * 13 + i) * 0x9e3779b1u >> 24);
 }
 
@@ -201,13 +210,15 @@ struct entry *fx_entry(struct fx *fx, uint64_t group, uint64_t index, uint64_t t
     entry->index = index;
     entry->term = term;
     entry->time_ms = (int64_t)index;
+    entry->base_offset = entry->kind == ENTRY_BATCH ? (int64_t)(index * index * term) : -1;
     return entry;
 }
 
 bool fx_entry_right(const struct entry *entry, uint64_t group, uint64_t index, uint64_t term)
 {
     if (entry->group != group || entry->index != index || entry->term != term ||
-        entry->kind != (index % 5 == 0 ? ENTRY_COMMAND : ENTRY_BATCH) || entry->time_ms != (int64_t)index) {
+        entry->kind != (index % 5 == 0 ? ENTRY_COMMAND : ENTRY_BATCH) || entry->time_ms != (int64_t)index ||
+        entry->base_offset != (entry->kind == ENTRY_BATCH ? (int64_t)(index * index * term) : -1)) {
         return false;
     }
     for (uint32_t i = 0; i < entry->length; i++) {
@@ -477,7 +488,7 @@ struct names {
 static void add_name(void *data, const char *name)
 {
     struct names *names = data;
-    if (strncmp(name, names->kind, 4) == 0 && names->n < 512) {
+    if (strncmp(name, names->kind, strlen(names->kind)) == 0 && names->n < 512) {
         snprintf(names->names[names->n++], 64, "%s", name);
     }
 }
@@ -518,12 +529,12 @@ void fx_flip(struct fx *fx, const char *path, uint64_t offset)
     assert_true(sim_node_flip_bit(fx->node, path, offset, (unsigned)(offset % 8)));
 }
 
-bool fx_toc(struct fx *fx, unsigned i, char *path)
+static bool find_file(struct fx *fx, const char *kind, unsigned i, char *path)
 {
     struct names *names = calloc(1, sizeof(*names));
     bool found;
 
-    names->kind = "toc-";
+    names->kind = kind;
     assert_true(sim_node_list(fx->node, FX_DIR, add_name, names));
     qsort(names->names, names->n, sizeof(names->names[0]), compare_down);
     found = i < names->n;
@@ -532,6 +543,16 @@ bool fx_toc(struct fx *fx, unsigned i, char *path)
     }
     free(names);
     return found;
+}
+
+bool fx_toc(struct fx *fx, unsigned i, char *path)
+{
+    return find_file(fx, "toc-", i, path);
+}
+
+bool fx_pack(struct fx *fx, unsigned i, char *path)
+{
+    return find_file(fx, "pack-", i, path);
 }
 
 void fx_spoil_tocs(struct fx *fx, uint64_t offset)

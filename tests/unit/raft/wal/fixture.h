@@ -11,11 +11,14 @@
 #include <cmocka.h>
 
 #include "raft/wal/wal.h"
+#include "raft/wal/wal_budget.h"
 #include "raft/wal/wal_stats.h"
 #include "tests/sim/world/world.h"
 
 #define FX_DIR "/wal"
 #define FX_ENTRIES_MAX 64
+#define FX_RANDOM 1024u /* the entries of a group with this bit do not shrink, ... */
+#define FX_TEXT 2048u   /* ... and with this one to a quarter. All others shrink to almost nothing */
 #define SIM_SECTOR 512u
 
 struct fx {
@@ -32,6 +35,8 @@ struct fx {
     enum sim_end ended;
     bool closed;
     uint64_t completed; /* writes so far */
+    bool packs;         /* the next start allows them */
+    struct wal_budget budget;
     bool consumer;      /* for fx_read(), as in struct wal_read */
     bool read_ahead;
 };
@@ -87,6 +92,7 @@ struct wal_stats fx_stats(struct fx *fx);
 
 /* The path of the log's newest file (0), second newest (1), and so on. False: there are not that many. */
 bool fx_file(struct fx *fx, unsigned back, char *path);
+bool fx_pack(struct fx *fx, unsigned i, char *path); /* the i-th newest pack */
 bool fx_toc(struct fx *fx, unsigned i, char *path); /* the i-th table of contents */
 void fx_spoil_tocs(struct fx *fx, uint64_t offset); /* flips a bit in each */
 void fx_flip(struct fx *fx, const char *path, uint64_t offset);

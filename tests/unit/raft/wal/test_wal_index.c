@@ -222,12 +222,12 @@ static void old_scattered_files_are_sorted_once(void **state)
     fill(&fx, 5);
     scattered = bytes_to_read_all(&fx);
     fx.params.tuning.sort_after_ms = 60000;
+    fx.params.tuning.plain_runs = true;
+    fx.packs = true;
     fx_reopen(&fx);
-    sim_world_run_for(fx.world, 50 * SIM_S);
-    assert_int_equal(fx_stats(&fx).files_sorted, 0);
-    sim_world_run_for(fx.world, 300 * SIM_S);
+    sim_world_run_for(fx.world, 350 * SIM_S);
     assert_true(fx_stats(&fx).files_sorted >= 25);
-    assert_true(fx_stats(&fx).bytes_carried < fx_stats(&fx).bytes_live * 11 / 10);
+    assert_true(fx_stats(&fx).bytes_packed < fx_stats(&fx).bytes_live * 3);
     assert_true(bytes_to_read_all(&fx) < scattered / 2);
     fx_reopen(&fx);
     sim_world_run_for(fx.world, 300 * SIM_S);
@@ -248,6 +248,9 @@ static void assert_owned(void *data, const char *name)
                             : wal->slots[i] != NULL ? wal->slots[i]->sequence
                                                     : 0;
         wal_path(wal, kind, sequence, path);
+        if (i < wal->n_slots && wal->slots[i] != NULL && wal->slots[i]->is_pack) {
+            wal_file_path(wal, wal->slots[i], path);
+        }
         owned |= strcmp(path + sizeof(FX_DIR), name) == 0;
     }
     wal_path(wal, "wal", wal->file_sequence_last, path); /* it is being prepared */
@@ -330,7 +333,7 @@ static void fsck_tells_a_damaged_side_file_from_an_unfinished_one(void **state)
     fx_free(&fx);
 }
 
-/* Sorting, dropping files, writing tables of contents and saving the index all run here. */
+/* Packing, dropping files, writing tables of contents and saving the index all run here. */
 static void power_may_fail_at_any_step_of_the_cleaner(void **state)
 {
     struct fx fx;
@@ -338,6 +341,7 @@ static void power_may_fail_at_any_step_of_the_cleaner(void **state)
     fill(&fx, 6);
     fx_crash(&fx, SIM_END_POWER);
     fx.params.tuning.sort_after_ms = 1;
+    fx.packs = true;
     for (uint64_t ops = 1; ops < 60; ops++) {
         fx_open(&fx);
         assert_int_equal(fx.recovery.entries, GROUPS * LAST);

@@ -1,5 +1,5 @@
 /* Compares the log with a model, with many seeds: random groups, appends, replacements, trims, installs, deletions,
- * crashes at any moment, also during recovery. A write that was reported as done must be there. Entries that were
+ * moves into packs, crashes at any moment, also during recovery. A write that was reported as done must be there. Entries that were
  * replaced must not come back. Nothing may be reported as damaged.
  *
  *   test_wal_model [first seed] [seeds] */
@@ -160,6 +160,7 @@ static bool state_matches(struct run *run, const struct group *group, const stru
 }
 
 static struct state scratch;
+static uint64_t starts_with_packs;
 
 /* The recovered state must be that after the first n queued writes, and include all that were reported as done. */
 static void group_verify(struct run *run, struct group *group)
@@ -328,7 +329,7 @@ static void do_append(struct run *run, struct group *group, struct op *op)
         run->entry_term++;
     }
     op_hard_state(run, group, op, 10);
-    if (!(op->has_hard_state && chance(run, 50)) && wal_accepts(run->fx.wal) == 0 && first + 64 < INDEX_MAX) {
+    if (!(op->has_hard_state && chance(run, 50)) && wal_room(run->fx.wal, WAL_FOR_RECORDS, 0) == 0 && first + 64 < INDEX_MAX) {
         op_entries(run, group, op, first);
     }
     op->w->write.group = wal_group_find(run->fx.wal, group->id);
@@ -362,6 +363,9 @@ static void one_change(struct run *run)
     if (group->now.exists && !group->now.tombstone && kind < 12) {
         do_trim(run, group);
         return;
+    }
+    if (g != NULL) {
+        wal_group_set_lifetime(g, kind % 2);
     }
     op = &group->ops[group->n_ops++];
     memset(op, 0, sizeof(*op));
@@ -471,6 +475,7 @@ static void recover(struct run *run)
         abort();
     }
     CHECK(run, fx->recovery.groups_damaged == 0 && !fx->recovery.all_damaged);
+    starts_with_packs += fx_stats(fx).packs > 0;
     for (unsigned i = 0; i < GROUPS; i++) {
         group_verify(run, &run->groups[i]);
         group_rebase(run, &run->groups[i]);
@@ -494,7 +499,7 @@ static void trim_all(struct fx *fx, void *arg)
 
 static void one_seed(uint64_t seed)
 {
-    static const uint64_t sort_after_ms[] = {1, 0, 0, 1, 60000, 60000, 60000}; /* unless 0, batches are coalesced */
+    static const uint64_t sort_after_ms[] = {1, 0, 0, 1, 60000, 60000, 60000};
     struct run *run = calloc(1, sizeof(*run));
 
     run->seed = seed;
@@ -506,15 +511,20 @@ static void one_seed(uint64_t seed)
     run->fx.params.inline_max_bytes = seed % 2;
     run->fx.params.tuning = (struct wal_tuning){
         .direct = seed % 3 != 0, .sort_after_ms = sort_after_ms[seed % 7],
-        .open_files_max = (uint32_t)(seed % 4), .small_pages = seed % 5 != 0};
+        .open_files_max = (uint32_t)(seed % 4), .small_pages = seed % 5 != 0, .plain_runs = seed % 11 == 0};
     run->fx.consumer = run->fx.read_ahead = seed % 2 == 0;
+    run->fx.packs = seed % 8 > 2;
     run->entry_term = 1;
     for (unsigned i = 0; i < GROUPS; i++) {
-        run->groups[i].id = 10 + i;
+        run->groups[i].id = 10 + i + (i % 3 * FX_RANDOM);
     }
     fx_open(&run->fx);
     for (int round = 0; round < ROUNDS; round++) {
         live(run);
+        run->fx.packs |= seed % 8 != 0 && round == (int)(seed % 3); /* as after an upgrade */
+        if (run->fx.packs && chance(run, 30)) {
+            (void)sim_node_flip_bit(run->fx.node, FX_DIR "/index", 9, 1);
+        }
         recover(run);
     }
     CHECK(run, fx_call(&run->fx, trim_all, run));
@@ -539,6 +549,6 @@ int main(int argc, char **argv)
     for (uint64_t seed = first; seed < first + n; seed++) {
         one_seed(seed);
     }
-    printf("%llu seeds\n", (unsigned long long)n);
-    return 0;
+    printf("%llu seeds, %llu starts with packs\n", (unsigned long long)n, (unsigned long long)starts_with_packs);
+    return n >= 50 && starts_with_packs < n;
 }

@@ -131,7 +131,7 @@ static void appends_do_not_make_it_pause_for_the_time_since_the_last_round(void 
         for (unsigned i = 0; i < 3000 && fx_call(&p->fx, ask_for_next, p) && p->status.done < p->round; i++) {
             fx_append(&p->fx, LIVE, fx_info(&p->fx, LIVE).last_index + 1, 1, 1, 10);
             sim_world_run_for(p->fx.world, SIM_S / 100);
-            assert_true(p->fx.wal->carry.active || p->fx.wal->purge.step_ms == 0);
+            assert_true(p->fx.wal->carry.active || p->fx.wal->carry.step_ns == 0);
         }
         assert_int_equal(p->status.done, p->round);
     }
@@ -139,7 +139,9 @@ static void appends_do_not_make_it_pause_for_the_time_since_the_last_round(void 
 
 static bool is_purging(void *data)
 {
-    return ((struct purging *)data)->fx.wal->carry.purging;
+    const struct wal_carry *carry = &((struct purging *)data)->fx.wal->carry;
+
+    return carry->active && carry->choice.reason == WAL_MOVE_PURGES;
 }
 
 /* In a busy log, there are always more of them. */
@@ -207,7 +209,7 @@ static void a_start_on_a_full_disk_that_reuses_an_old_file_begins_again(void **s
 
 static void fill_files(struct purging *p, uint64_t n)
 {
-    uint64_t end = p->fx.wal->current->sequence + n;
+    uint64_t end = p->fx.wal->current->sequence + (n * WAL_SEQUENCE_STEP);
 
     while (p->fx.wal->current->sequence < end) {
         fx_append(&p->fx, OTHER, fx_info(&p->fx, OTHER).last_index + 1, 1, 1, ENTRY_BYTES);

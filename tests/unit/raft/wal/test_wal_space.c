@@ -6,10 +6,19 @@
 
 #include "raft/wal/wal_limits.h"
 #include "raft/wal/wal_internal.h"
-#include "raft/wal/wal_purge.h"
 #include "tests/unit/raft/wal/fixture.h"
 
 #define NOISE 9
+
+/* As a producer, which waits for the cleaner. */
+static int accepts(struct fx *fx)
+{
+    for (unsigned waited_ms = 0; wal_room(fx->wal, WAL_FOR_RECORDS, 0) == ERR_BUSY; waited_ms += 10) {
+        assert_true(waited_ms < 10000);
+        sim_world_run_for(fx->world, 10 * SIM_MS);
+    }
+    return wal_room(fx->wal, WAL_FOR_RECORDS, 0);
+}
 
 /* Fill @n files or so with entries of group NOISE that are trimmed at once. */
 static void churn(struct fx *fx, unsigned n)
@@ -123,7 +132,7 @@ static uint64_t carried_percent(const char *turns, uint64_t keep)
     }
     for (unsigned i = 0; i < APPENDS; i++) {
         struct wal_group_info g = fx_info(&fx, (uint64_t)(turns[i % strlen(turns)] - '0'));
-        assert_int_equal(wal_accepts(fx.wal), 0);
+        assert_int_equal(accepts(&fx), 0);
         fx_append(&fx, g.group, g.last_index + 1, ENTRIES, 1, BYTES);
         if (g.last_index >= g.first_index + keep + keep / 8) {
             fx_trim(&fx, g.group, g.last_index - keep);
@@ -162,11 +171,7 @@ static void write_with_thinly_spread_dead_entries(uint64_t disk_call_ns)
     sim_node_disk_knobs(fx.node)->call_ns = disk_call_ns;
     for (uint64_t turn = 0; turn < TURNS; turn++) {
         for (uint64_t g = 1; g <= GROUPS; g++) {
-            for (unsigned waited_ms = 0; wal_cleaner_is_behind(fx.wal); waited_ms += 10) {
-                assert_true(waited_ms < 10000);
-                sim_world_run_for(fx.world, 10 * SIM_MS);
-            }
-            assert_int_equal(wal_accepts(fx.wal), 0);
+            assert_int_equal(accepts(&fx), 0);
             fx_append(&fx, g, ENTRIES + (2 * turn) + 1, 2, 1, BYTES);
             fx_trim(&fx, g, (2 * turn) + 3);
         }
@@ -207,11 +212,11 @@ static void producers_wait_while_the_copies_of_the_cleaner_exceed_the_limit(void
     sim_node_disk_knobs(fx.node)->call_ns = 2 * SIM_MS;
     for (unsigned ms = 0; ms < 3000; ms++) {
         sim_world_run_for(fx.world, SIM_MS);
-        exceeded_ms += wal_accepts(fx.wal) != 0;
-        assert_true(wal_accepts(fx.wal) == 0 || wal_cleaner_is_behind(fx.wal));
+        exceeded_ms += wal_room(fx.wal, WAL_FOR_RECORDS, 0) != 0;
+        assert_false(wal_is_full(fx.wal));
     }
     assert_true(exceeded_ms > 0);
-    assert_int_equal(wal_accepts(fx.wal), 0);
+    assert_int_equal(accepts(&fx), 0);
     fx_free(&fx);
 }
 
@@ -247,56 +252,54 @@ static void a_full_log_frees_thinly_spread_dead_entries(void **state)
     struct fx fx;
 
     open_with_thinly_spread_dead_entries(&fx, 102);
-    wal_set_full(fx.wal, true);
     sim_world_run_for(fx.world, 60000 * SIM_MS);
     wal_space(fx.wal, &space);
-    assert_in_range(space.used_bytes * 100 / space.limit_bytes, 0, WAL_LEVEL_AGAIN - 1);
+    assert_in_range(space.used_bytes * 100 / space.limit_bytes, 0, 100 - WAL_LEVEL_MARGIN - 1);
     fx_assert_log(&fx, 1, 1, THIN_LIVE_ENTRIES);
     fx_free(&fx);
 }
 
-static void producers_do_not_wait_long_for_a_slow_cleaner_that_frees_little(void **state)
+/* Nobody else makes the cleaner work at this level. */
+static void a_writer_that_waits_makes_the_cleaner_work(void **state)
 {
-    enum { STEP_MS = 100 };
-    uint64_t longest_ms = 0;
-    uint64_t waited_ms = 0;
+    struct wal_space space;
     struct fx fx;
 
-    open_with_thinly_spread_dead_entries(&fx, 100);
-    wal_set_full(fx.wal, true);
-    sim_node_disk_knobs(fx.node)->call_ns = 500 * SIM_MS;
-    for (unsigned ms = 0; ms < 60000; ms += STEP_MS) {
-        sim_world_run_for(fx.world, STEP_MS * SIM_MS);
-        waited_ms = wal_cleaner_is_behind(fx.wal) ? waited_ms + STEP_MS : 0;
-        longest_ms = MAX(longest_ms, waited_ms);
+    open_with_thinly_spread_dead_entries(&fx, 85);
+    sim_world_run_for(fx.world, 20 * SIM_S);
+    assert_int_equal(fx_stats(&fx).bytes_carried, 0);
+    wal_space(fx.wal, &space);
+    uint64_t free_bytes = space.limit_bytes - space.used_bytes;
+
+    assert_int_equal(wal_room(fx.wal, WAL_FOR_RECORDS, free_bytes + (2 * space.dead_bytes)), ERR_NO_SPACE);
+    sim_world_run_for(fx.world, 5 * SIM_S);
+    assert_int_equal(fx_stats(&fx).bytes_carried, 0);
+    for (unsigned s = 0; wal_room(fx.wal, WAL_FOR_RECORDS, free_bytes + (space.dead_bytes / 2)) != 0; s++) {
+        assert_true(s < 5);
+        sim_world_run_for(fx.world, SIM_S);
     }
-    assert_in_range(longest_ms, WAL_LAST_ROOM_WAIT_MS / 2, WAL_LAST_ROOM_WAIT_MS + STEP_MS);
-    sim_node_disk_knobs(fx.node)->call_ns = 0;
+    fx_assert_log(&fx, 1, 1, THIN_LIVE_ENTRIES);
     fx_free(&fx);
 }
 
-static void producers_that_have_waited_in_vain_do_not_wait_again_at_once(void **state)
+static void reserve_twice(struct fx *fx, void *arg)
+{
+    uint64_t bytes = (uint64_t)wal_room_bytes(fx->wal, WAL_FOR_RECORDS) / 3 * 2;
+
+    assert_int_equal(wal_reserve(fx->wal, WAL_FOR_RECORDS, bytes), 0);
+    assert_int_equal(wal_reserve(fx->wal, WAL_FOR_RECORDS, bytes), ERR_NO_SPACE);
+}
+
+static void bytes_are_granted_once_and_come_back_if_nothing_is_written(void **state)
 {
     struct fx fx;
 
-    open_with_thinly_spread_dead_entries(&fx, 100);
-    wal_set_full(fx.wal, true);
-    sim_node_disk_knobs(fx.node)->call_ns = 500 * SIM_MS;
-    for (int is_behind = 0; is_behind <= 1; is_behind++) {
-        for (unsigned ms = 0; wal_cleaner_is_behind(fx.wal) == is_behind; ms += 10) {
-            assert_true(ms < 30000);
-            sim_world_run_for(fx.world, 10 * SIM_MS);
-        }
+    fx_init(&fx, 49);
+    fx_open(&fx);
+    for (int i = 0; i < 2; i++) {
+        assert_true(fx_call(&fx, reserve_twice, NULL));
+        fx_settle(&fx);
     }
-    /* For a moment there is room, as when a file has been recycled. */
-    fx.wal->params.size_max_bytes *= 2;
-    sim_world_run_for(fx.world, 2 * SIM_S);
-    fx.wal->params.size_max_bytes /= 2;
-    for (unsigned ms = 0; ms < WAL_LAST_ROOM_WAIT_MS / 2; ms += 10) {
-        sim_world_run_for(fx.world, 10 * SIM_MS);
-        assert_false(wal_cleaner_is_behind(fx.wal));
-    }
-    sim_node_disk_knobs(fx.node)->call_ns = 0;
     fx_free(&fx);
 }
 
@@ -326,9 +329,9 @@ static void a_full_log_stops_copying_files_that_are_fuller_than_their_copies(voi
     uint64_t before_bytes = space.used_bytes;
     fx.params.size_max_bytes = fx.params.reserve_bytes + (before_bytes / 90 * 100);
     fx_reopen(&fx);
-    wal_make_room(fx.wal, 0);
+    fx.wal->params.budget->wanted_until_ms = UINT64_MAX;
     sim_world_run_for(fx.world, 60 * SIM_S);
-    assert_in_range(fx_stats(&fx).bytes_carried, 1, before_bytes / 3);
+    assert_in_range(fx_stats(&fx).bytes_carried, 0, before_bytes / 3);
     fx_free(&fx);
 }
 
@@ -348,7 +351,7 @@ static void the_cleaner_begins_no_copy_that_the_disk_cannot_take(void **state)
     fx_settle(&fx);
     sim_node_set_disk_size(fx.node, 1);
     fx_settle(&fx);
-    for (uint64_t i = TURNS + 1; wal_fits_on_disk(fx.wal, 3 * BYTES); i++) {
+    for (uint64_t i = TURNS + 1; wal_room_bytes(fx.wal, WAL_FOR_STEPS) >= 3 * BYTES; i++) {
         fx_append(&fx, 1, i, 1, 1, BYTES / 2);
     }
     fx_trim(&fx, NOISE, TURNS + 1);
@@ -408,7 +411,7 @@ static void the_cleaner_begins_as_soon_as_the_log_is_nearly_full(void **state)
         fx_append(&fx, NOISE, i++, 1, 1, 20000);
         fx_trim(&fx, NOISE, i);
         wal_space(fx.wal, &space);
-    } while (space.used_bytes <= space.limit_bytes / 100 * WAL_LEVEL_CLEAN);
+    } while (space.used_bytes <= space.limit_bytes / 100 * WAL_LEVEL_HIGH);
     for (uint64_t end = i + 30; i < end; i++) {
         fx_append(&fx, 1, i, 1, 1, 100);
     }
@@ -419,7 +422,7 @@ static void the_cleaner_begins_as_soon_as_the_log_is_nearly_full(void **state)
 /* Each group's entry is a step of its own, and a flush takes at least a block. */
 static void small_steps_share_flushes_in_a_nearly_full_log(void **state)
 {
-    enum { GROUPS = 4 * WAL_CARRY_STEPS_MAX };
+    enum { GROUPS = 4 * WAL_CARRY_READS_MAX };
     struct wal_space space;
     uint64_t flushes;
     uint64_t i = 1;
@@ -439,10 +442,10 @@ static void small_steps_share_flushes_in_a_nearly_full_log(void **state)
         flushes = fx_stats(&fx).flushes;
         fx_append(&fx, 1, i++, 1, 1, 100000);
         wal_space(fx.wal, &space);
-    } while (space.used_bytes <= space.limit_bytes / 100 * WAL_LEVEL_CLEAN);
+    } while (space.used_bytes <= space.limit_bytes / 100 * WAL_LEVEL_HIGH);
     fx_settle(&fx);
     assert_true(fx_stats(&fx).bytes_carried >= 100 * GROUPS);
-    assert_in_range(fx_stats(&fx).flushes - flushes, 1, 3 * GROUPS / WAL_CARRY_STEPS_MAX);
+    assert_in_range(fx_stats(&fx).flushes - flushes, 1, 3 * GROUPS / WAL_CARRY_READS_MAX);
     fx_reopen(&fx);
     for (uint64_t group = 100; group < 100 + GROUPS; group++) {
         fx_assert_log(&fx, group, 1, 1);
@@ -463,6 +466,8 @@ static void the_cleaner_rests_if_copying_frees_nothing(void **state)
     fx_create(&fx, 1, 11, true);
     do {
         fx_append(&fx, 1, i++, 1, 1, (uint32_t)(fx.params.file_size_bytes / 100 * 36));
+        fx_append(&fx, 1, i, 9, 1, 10);
+        i += 9;
         wal_space(fx.wal, &space);
     } while (space.used_bytes <= space.limit_bytes / 100 * 92);
     fx_settle(&fx);
@@ -470,19 +475,15 @@ static void the_cleaner_rests_if_copying_frees_nothing(void **state)
     fx_settle(&fx);
     assert_true(carried_bytes > 0);
     assert_int_equal(fx_stats(&fx).bytes_carried, carried_bytes);
-    assert_false(wal_cleaner_is_behind(fx.wal));
 
-    /* A full log has nothing to lose, so it tries again, but ever more rarely. */
-    while (wal_accepts(fx.wal) == 0) {
+    /* In a full log, writers are refused and do not wait for it. */
+    while (accepts(&fx) == 0) {
         fx_append(&fx, 1, i++, 1, 1, (uint32_t)(fx.params.file_size_bytes / 100 * 36));
     }
-    for (int k = 0; k < 2; k++) {
-        fx_append(&fx, 1, i++, 1, 1, (uint32_t)(fx.params.file_size_bytes / 100 * 36));
-    }
-    sim_world_run_for(fx.world, 100 * SIM_S);
+    fx_settle(&fx);
     carried_bytes = fx_stats(&fx).bytes_carried;
     sim_world_run_for(fx.world, 200 * SIM_S);
-    assert_in_range(fx_stats(&fx).bytes_carried - carried_bytes, 1, 3 * space.used_bytes);
+    assert_int_equal(fx_stats(&fx).bytes_carried, carried_bytes);
     fx_free(&fx);
 }
 
@@ -501,8 +502,10 @@ static void the_cleaner_rests_if_large_checkpoints_leave_its_copies_half_empty(v
     }
     do {
         fx_append(&fx, 1, i++, 1, 1, (uint32_t)(wal_file_size_due(fx.wal) / 100 * 45));
+        fx_append(&fx, 1, i, 9, 1, 10);
+        i += 9;
         wal_space(fx.wal, &space);
-    } while (space.used_bytes <= space.limit_bytes / 100 * 85);
+    } while (space.used_bytes <= space.limit_bytes / 100 * 92);
     fx_settle(&fx);
     uint64_t carried_bytes = fx_stats(&fx).bytes_carried;
     fx_settle(&fx);
@@ -587,12 +590,12 @@ static void the_bound_refuses_before_the_reserve_and_trimming_lifts_it(void **st
     fx.params.reserve_bytes = 1u << 20;
     fx_open(&fx);
     fx_create(&fx, 1, 11, true);
-    while (wal_accepts(fx.wal) == 0) {
+    while (accepts(&fx) == 0) {
         fx_append(&fx, 1, next, 10, 1, 5000);
         next += 10;
         assert_true(next < 2000);
     }
-    assert_int_equal(wal_accepts(fx.wal), ERR_NO_SPACE);
+    assert_int_equal(accepts(&fx), ERR_NO_SPACE);
     assert_true(fx_stats(&fx).bytes_total <= 4u << 20);
     for (uint64_t t = 1; t < 50; t++) {
         fx_hard_state(&fx, 1, t, 1); /* never refused */
@@ -602,7 +605,7 @@ static void the_bound_refuses_before_the_reserve_and_trimming_lifts_it(void **st
     fx_assert_log(&fx, 1, 1, next - 1);
     fx_trim(&fx, 1, next - 100);
     fx_settle(&fx);
-    assert_int_equal(wal_accepts(fx.wal), 0);
+    assert_int_equal(accepts(&fx), 0);
     fx_reopen(&fx);
     fx_assert_log(&fx, 1, next - 100, next - 1);
     assert_int_equal(fx_info(&fx, 1).term, 49);
@@ -620,7 +623,7 @@ static void restarts_of_a_full_log_do_not_exceed_its_limit(void **state)
     fx.params.reserve_bytes = 6 * fx.params.file_size_bytes;
     fx_open(&fx);
     fx_create(&fx, 1, 11, true);
-    while (wal_accepts(fx.wal) == 0) {
+    while (accepts(&fx) == 0) {
         fx_append(&fx, 1, next, 10, 1, 5000);
         next += 10;
     }
@@ -641,7 +644,7 @@ static void a_full_disk_refuses_and_recovers(void **state)
     sim_node_set_disk_size(fx.node, 4u << 20);
     fx_open(&fx);
     fx_create(&fx, 1, 11, true);
-    while (wal_accepts(fx.wal) == 0) {
+    while (accepts(&fx) == 0) {
         fx_append(&fx, 1, next, 10, 1, 5000);
         next += 10;
         assert_true(next < 2000);
@@ -651,7 +654,7 @@ static void a_full_disk_refuses_and_recovers(void **state)
     fx_trim(&fx, 1, next);
     fx_settle(&fx);
     assert_true(sim_node_running(fx.node));
-    assert_int_equal(wal_accepts(fx.wal), 0);
+    assert_int_equal(accepts(&fx), 0);
     fx_append(&fx, 1, next, 10, 1, 5000);
     fx_reopen(&fx);
     fx_assert_log(&fx, 1, next, next + 9);
@@ -669,15 +672,15 @@ static void what_another_log_takes_of_the_disk_counts_at_once(void **state)
     sim_node_set_disk_size(fx.node, 4u << 20);
     fx_open(&fx);
     fx_settle(&fx);
-    assert_int_equal(wal_accepts_in_reserve(fx.wal, WAL_SHARE_REPLICATED), 0);
-    budget.queued_bytes += 4u << 20;
-    assert_int_equal(wal_accepts_in_reserve(fx.wal, WAL_SHARE_REPLICATED), ERR_NO_SPACE);
-    budget.queued_bytes -= 4u << 20;
+    assert_int_equal(wal_room(fx.wal, WAL_FOR_REPLICAS, 0), 0);
+    budget.reserved_bytes += 4u << 20;
+    assert_int_equal(wal_room(fx.wal, WAL_FOR_REPLICAS, 0), ERR_NO_SPACE);
+    budget.reserved_bytes -= 4u << 20;
     budget.total_bytes += 4u << 20;
-    assert_int_equal(wal_accepts_in_reserve(fx.wal, WAL_SHARE_REPLICATED), ERR_NO_SPACE);
-    assert_int_equal(wal_accepts(fx.wal), ERR_NO_SPACE);
+    assert_int_equal(wal_room(fx.wal, WAL_FOR_REPLICAS, 0), ERR_NO_SPACE);
+    assert_int_equal(accepts(&fx), ERR_NO_SPACE);
     fx_settle(&fx); /* the next look finds that the disk has room after all */
-    assert_int_equal(wal_accepts(fx.wal), 0);
+    assert_int_equal(accepts(&fx), 0);
     fx_free(&fx);
 }
 
@@ -703,9 +706,8 @@ static void a_small_log_is_cleaned_when_another_one_has_nearly_filled_the_direct
     uint64_t own_bytes = space.own_bytes;
     assert_true(space.own_dead_bytes > own_bytes / 3); /* half of each file is live, so cleaning can wait */
 
-    uint64_t other_bytes = (space.limit_bytes / 100 * WAL_LEVEL_BEHIND) - own_bytes;
+    uint64_t other_bytes = (space.limit_bytes / 100 * 99) - own_bytes;
     budget.used_bytes += other_bytes;
-    budget.live_bytes += other_bytes;
     fx_settle(&fx);
     wal_space(fx.wal, &space);
     assert_true(space.own_bytes < own_bytes / 4 * 3);
@@ -747,7 +749,7 @@ static void a_long_queue_that_was_accepted_fits_on_the_disk(void **state)
     fx_open(&fx);
     fx_create(&fx, 1, 11, true);
     fx_settle(&fx);
-    for (; wal_accepts_in_reserve(fx.wal, WAL_SHARE_EXTRACT) == 0; n++) {
+    for (; wal_room(fx.wal, WAL_FOR_COMMANDS, 0) == 0; n++) {
         assert_true(n < WRITES_MAX);
         writes[n] = fx_append_start(&fx, 1, 1 + n * ENTRIES, ENTRIES, 1, BYTES);
     }
@@ -778,7 +780,7 @@ static void neither_starting_nor_freeing_needs_new_space(void **state)
         fx_reopen(&fx);
         assert_int_equal(fx.recovery.groups_damaged, 0);
         fx_settle(&fx);
-        assert_int_equal(wal_accepts(fx.wal), ERR_NO_SPACE);
+        assert_int_equal(accepts(&fx), ERR_NO_SPACE);
     }
     fx_delete(&fx, 1);
     fx_settle(&fx);
@@ -787,7 +789,7 @@ static void neither_starting_nor_freeing_needs_new_space(void **state)
     fx_assert_log(&fx, 2, 1, 10);
     sim_node_set_disk_size(fx.node, 1u << 30);
     fx_settle(&fx);
-    assert_int_equal(wal_accepts(fx.wal), 0);
+    assert_int_equal(accepts(&fx), 0);
     fx_append(&fx, 2, 11, 10, 1, 5000);
     fx_free(&fx);
 }
@@ -807,7 +809,7 @@ static void a_log_that_has_used_up_its_files_still_starts(void **state)
     fx_settle(&fx);
     sim_node_set_disk_size(fx.node, sim_node_disk_used(fx.node));
     fx_settle(&fx);
-    for (; wal_accepts(fx.wal) == 0; next += 10) {
+    for (; accepts(&fx) == 0; next += 10) {
         fx_append(&fx, 1, next, 10, 1, 5000);
     }
     for (unsigned i = 0; fx_toc(&fx, i, path); i++) {
@@ -815,7 +817,7 @@ static void a_log_that_has_used_up_its_files_still_starts(void **state)
     }
     sim_node_set_disk_size(fx.node, sim_node_disk_used(fx.node) + (15u << 17));
     fx_settle(&fx);
-    assert_int_equal(wal_accepts(fx.wal), ERR_NO_SPACE);
+    assert_int_equal(accepts(&fx), ERR_NO_SPACE);
     sim_node_set_disk_size(fx.node, sim_node_disk_used(fx.node));
     while ((w = fx_append_start(&fx, 1, next, 10, 1, 5000), fx_settle(&fx), w->done)) {
         fx_write_free(w);
@@ -1134,8 +1136,8 @@ int main(void)
         cmocka_unit_test(a_log_that_copies_have_filled_never_refuses_entries),
         cmocka_unit_test(producers_wait_while_the_copies_of_the_cleaner_exceed_the_limit),
         cmocka_unit_test(a_full_log_frees_thinly_spread_dead_entries),
-        cmocka_unit_test(producers_do_not_wait_long_for_a_slow_cleaner_that_frees_little),
-        cmocka_unit_test(producers_that_have_waited_in_vain_do_not_wait_again_at_once),
+        cmocka_unit_test(a_writer_that_waits_makes_the_cleaner_work),
+        cmocka_unit_test(bytes_are_granted_once_and_come_back_if_nothing_is_written),
         cmocka_unit_test(a_full_log_stops_copying_files_that_are_fuller_than_their_copies),
         cmocka_unit_test(the_cleaner_begins_no_copy_that_the_disk_cannot_take),
         cmocka_unit_test(a_wait_for_the_next_file_counts_as_a_slow_flush),
