@@ -8,6 +8,7 @@
 #include "client/cli/commands/commands.h"
 
 #define CLOCK_EVERY 16 /* how many records are sent before the clock is read again, at full speed */
+#define VALUES_BYTES (16U << 20) /* the values repeat only after so much, or a node would compress them to nothing */
 
 struct bench_produce {
     struct cli *cli;
@@ -69,7 +70,6 @@ static int produce_loop(struct bench_produce *b)
 {
     struct cairn_message m = {.topic = b->args->topic,
                               .partition = CAIRN_PARTITION_ANY,
-                              .value = b->payload,
                               .value_size = b->args->size_bytes};
     double interval_ns = b->args->rate > 0 ? 1e9 / (double)b->args->rate : 0;
     uint64_t now_ns = clock_ns();
@@ -94,6 +94,7 @@ static int produce_loop(struct bench_produce *b)
             m.tag = (void *)(uintptr_t)now_ns;
         }
         m.partition = (int32_t)(b->sent % b->args->partitions);
+        m.value = b->payload + (b->sent * b->args->size_bytes % VALUES_BYTES);
         if (cairn_producer_send(b->producer, &m, &b->error) != 0) {
             if (b->error.code == CAIRN_ERR_BUFFER_FULL) {
                 now_ns = clock_ns();
@@ -131,7 +132,7 @@ static int produce_begin(struct bench_produce *b, const struct command *command,
         return rv;
     }
     b->args = a;
-    b->payload = bench_payload(a->size_bytes);
+    b->payload = bench_payload(VALUES_BYTES + a->size_bytes);
     histogram_init(&b->latency_ns);
     cairn_producer_on_delivery(b->producer, on_delivery, b);
     return b->payload != NULL ? EXIT_OK : EXIT_FAILED;
