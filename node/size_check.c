@@ -12,6 +12,7 @@
 #include "raft/env/env_uv.h"
 
 #define LOG_FILE_PREFIX "wal-"
+#define PACK_PREFIX "pack-"
 #define MIB (UINT64_C(1) << 20)
 
 struct log_files {
@@ -28,11 +29,12 @@ static void add_file(void *data, const char *name)
     struct stat st;
 
     (void)snprintf(path, sizeof path, "%s/%s", files->dir, name);
-    if (strncmp(name, LOG_FILE_PREFIX, strlen(LOG_FILE_PREFIX)) != 0 || stat(path, &st) != 0) {
+    bool is_pack = strncmp(name, PACK_PREFIX, strlen(PACK_PREFIX)) == 0;
+    if ((!is_pack && strncmp(name, LOG_FILE_PREFIX, strlen(LOG_FILE_PREFIX)) != 0) || stat(path, &st) != 0) {
         return;
     }
     files->bytes += (uint64_t)st.st_size;
-    if (strcmp(name, files->newest) > 0) {
+    if (!is_pack && strcmp(name, files->newest) > 0) {
         (void)snprintf(files->newest, sizeof files->newest, "%s", name);
         files->newest_bytes = (uint64_t)st.st_size;
     }

@@ -226,7 +226,8 @@ static void begin_move(struct wal *wal)
 static void end_move(struct wal *wal)
 {
     struct wal_carry *c = &wal->carry;
-    bool has_sorted = c->choice.reason == WAL_MOVE_SORTS && wal_packing_stage(c->packing) == WAL_PACKING_DONE;
+    bool has_failed = c->packing != nullptr && wal_packing_stage(c->packing) == WAL_PACKING_FAILED;
+    bool has_sorted = c->choice.reason == WAL_MOVE_SORTS && !has_failed;
 
     wal_packing_free(c->packing);
     c->packing = nullptr;
@@ -235,6 +236,9 @@ static void end_move(struct wal *wal)
 
         file->carrying = false;
         file->scattered &= !has_sorted;
+        if (has_failed) {
+            file->sampled_bytes = 0; /* its live entries may shrink less than the sample did */
+        }
         file->carry_after_ms = has_sorted ? 0 : env_now_ms(wal->env) + WAL_CARRY_RETRY_MS;
         wal_file_recount(wal, file);
     }
