@@ -6,7 +6,7 @@ import random
 import signal
 import subprocess
 
-from cluster import SCALE, Checker, Cluster, check, say, wait_until
+from cluster import SCALE, UNCOMPRESSED, Checker, Cluster, check, say, wait_until
 from compaction import Table
 from operating import Operator
 
@@ -140,7 +140,7 @@ def throttled_table(env):
 
 def stalled_moves(env):
     """Each stalled move says why, and the command that it names helps."""
-    with Cluster(env.cairnd, config={"log.reserve.bytes": "8M"}) as cluster:
+    with Cluster(env.cairnd, config={**UNCOMPRESSED, "log.reserve.bytes": "8M"}) as cluster:
         for node, rack in zip(cluster.nodes.values(), "aab"):
             node.config["node.rack"] = rack
         cluster.nodes[3].config["log.max.bytes"] = "136M"

@@ -14,7 +14,7 @@ from pathlib import Path
 
 sys.path.append(str(Path(__file__).resolve().parents[1]))
 
-from cairntest import Cairn, Cluster, check, wait_until
+from cairntest import UNCOMPRESSED, Cairn, Cluster, check, wait_until
 
 LIMIT_S = 60
 MIB = 1 << 20
@@ -122,7 +122,8 @@ def main():
             return SKIPPED
         os.execvp("unshare", ["unshare", "--mount", sys.executable, *sys.argv, "--inside"])
     cairnd = str(Path(sys.argv[1], "node", "cairnd").absolute())
-    with Cluster(cairnd, nodes=1, config={"log.file.bytes": "8M", "log.reserve.bytes": "32M"}) as cluster:
+    config = {**UNCOMPRESSED, "log.file.bytes": "8M", "log.reserve.bytes": "32M"}
+    with Cluster(cairnd, nodes=1, config=config) as cluster:
         mount_point = Path(cluster.dir, "disk")
         if not mount_btrfs(mount_point):
             print("skipped: Btrfs cannot be mounted here")

@@ -3,7 +3,7 @@
 import os
 import re
 
-from cairntest import Cairn, Checker, Cluster, check, tell, wait_until
+from cairntest import UNCOMPRESSED, Cairn, Checker, Cluster, check, tell, wait_until
 from wire import Kafka
 
 CONFIG = {"log.file.bytes": "8M", "log.reserve.bytes": "8M", "log.max.bytes": "240M"}
@@ -129,7 +129,7 @@ def move_between_disks(env):
 
 def full_disk_advice(env):
     """The same disk is full on every node. The commands that the check prints make the topic writable again."""
-    with Cluster(env.cairnd, shards=3, config=CONFIG) as cluster:  # disk b gets one shard, and a third of the space
+    with Cluster(env.cairnd, shards=3, config=CONFIG | UNCOMPRESSED) as cluster:  # disk b gets a third of the space
         cairn = start(cluster)
         cluster.create_topic("t", 1)
         for node in cluster.nodes.values():

@@ -13,7 +13,7 @@ import subprocess
 import sys
 import tempfile
 
-from cluster import Cluster, check, say, wait_until
+from cluster import UNCOMPRESSED, Cluster, check, say, wait_until
 from disks import LIMIT_S, Writer
 from run import Environment
 
@@ -171,7 +171,7 @@ def main():
             return 77
         os.execvp(UNSHARE[0], UNSHARE + [sys.executable] + sys.argv + ["--inside"])
     env = Environment(os.path.abspath(sys.argv[1]), 0)
-    with Cluster(env.cairnd, config={"log.reserve.bytes": "128M"}) as cluster:
+    with Cluster(env.cairnd, config={**UNCOMPRESSED, "log.reserve.bytes": "128M"}) as cluster:
         disks = [node.data_dir for node in cluster.nodes.values()]
         try:
             for node in cluster.nodes.values():

@@ -9,7 +9,7 @@ import threading
 import time
 
 import native
-from cluster import SCALE, Checker, Cluster, check, say, tell, wait_until
+from cluster import SCALE, UNCOMPRESSED, Checker, Cluster, check, say, tell, wait_until
 from command import Program
 
 LINE = b"x" * 1000 + b"\n"
@@ -40,7 +40,7 @@ def read(cairn):
 def full_log(env):
     """When the logs of all nodes are full, records are refused with the reason. Everything else goes on: leaders change,
     consumer groups get members and commit."""
-    with Cluster.started(env.build_dir, config={"log.max.bytes": "192M"}) as c:
+    with Cluster.started(env.build_dir, config={**UNCOMPRESSED, "log.max.bytes": "192M"}) as c:
         c.create_topic("records")
         cairn = Program(env, c)
         say("full after %d records" % fill(cairn))
@@ -67,7 +67,7 @@ def one_full_node(env):
     while it restarts. When there is room again, it catches up by itself and gets leaders."""
     with Cluster(env.cairnd) as c:
         small = c.nodes[3]
-        small.config = {"log.max.bytes": "192M"}
+        small.config = {**UNCOMPRESSED, "log.max.bytes": "192M"}
         c.start()
         c.wait_formed()
         c.create_topic("ballast")
@@ -96,7 +96,7 @@ def full_follower_retention(env):
     """A full follower lacks records that retention then deletes. It frees its space only if it takes the snapshot."""
     with Cluster(env.cairnd, config={"log.file.bytes": "8M"}) as c:
         small = c.nodes[3]
-        small.config = {"log.max.bytes": "128M"}
+        small.config = {**UNCOMPRESSED, "log.max.bytes": "128M"}
         c.start()
         c.wait_formed()
         c.create_topic("t", 3)
@@ -112,7 +112,7 @@ def two_full_nodes(env):
     """Most replicas are on full nodes. The leader has room, but refuses records, because they would never be committed.
     Consuming and deleting go on."""
     with Cluster(env.cairnd) as c:
-        c.nodes[2].config = c.nodes[3].config = {"log.max.bytes": "192M"}
+        c.nodes[2].config = c.nodes[3].config = {**UNCOMPRESSED, "log.max.bytes": "192M"}
         c.start()
         c.wait_formed()
         c.create_topic("records")

@@ -5,7 +5,7 @@ import shutil
 import signal
 import subprocess
 
-from cluster import Checker, Cluster, TestFailure, check, say, tell, wait_until
+from cluster import UNCOMPRESSED, Checker, Cluster, TestFailure, check, say, tell, wait_until
 from operating import Operator
 
 PARTITIONS = 6
@@ -198,7 +198,7 @@ def deaths(env):
 
 def no_room(env):
     """A decommission is refused if the other nodes cannot hold the data."""
-    with Cluster(env.cairnd, nodes=1) as cluster:
+    with Cluster(env.cairnd, nodes=1, config=UNCOMPRESSED) as cluster:
         o = Operator(env, cluster)
         cluster.start()
         cluster.wait_formed()

@@ -7,7 +7,7 @@ import random
 import subprocess
 import tempfile
 
-from cluster import Checker, Cluster, check, say, wait_until
+from cluster import UNCOMPRESSED, Checker, Cluster, check, say, wait_until
 from members import ends
 from operating import Operator
 
@@ -236,7 +236,7 @@ def three_to_six_and_back(env):
 
 
 def what_cannot_fit_is_refused(env):
-    with Cluster(env.cairnd, nodes=2) as cluster:
+    with Cluster(env.cairnd, nodes=2, config=UNCOMPRESSED) as cluster:
         cluster.nodes[2].config.update(SMALL_LOGS)
         cluster.start()
         cluster.wait_formed(2)

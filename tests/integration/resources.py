@@ -8,7 +8,7 @@ import socket
 from pathlib import Path
 
 from cairntest import Cairn
-from cluster import Cluster, check, wait_until
+from cluster import UNCOMPRESSED, Cluster, check, wait_until
 from monitoring import scrape
 
 HTTP = {"http.listen": "127.0.0.1:0"}
@@ -107,7 +107,7 @@ def connect(stack, address, count):
 def idle_clients(env):
     hard = resource.getrlimit(resource.RLIMIT_NOFILE)[1]
     resource.setrlimit(resource.RLIMIT_NOFILE, (hard, hard))
-    config = {**HTTP, "log.file.bytes": "8M", "connections.unauthenticated.max": "10000"}
+    config = {**HTTP, **UNCOMPRESSED, "log.file.bytes": "8M", "connections.unauthenticated.max": "10000"}
     with Cluster(env.cairnd, nodes=1, config=config) as cluster, contextlib.ExitStack() as sockets:
         node = cluster.nodes[1]
         cairn = Cairn(cluster)

@@ -6,7 +6,7 @@ import struct
 import subprocess
 import time
 
-from cluster import SCALE, Cluster, check, say, wait_until
+from cluster import SCALE, UNCOMPRESSED, Cluster, check, say, wait_until
 from command import Program
 
 MIB = 1 << 20
@@ -14,7 +14,7 @@ LOG_MIB = 192  # of each node
 TIMES = 4      # this many times its size goes through the log
 ROUND_MIB = 48
 
-CONFIG = {"log.max.bytes": "%dM" % LOG_MIB, "log.file.bytes": "32M", "log.reserve.bytes": "16M"}
+CONFIG = {**UNCOMPRESSED, "log.max.bytes": "%dM" % LOG_MIB, "log.file.bytes": "32M", "log.reserve.bytes": "16M"}
 
 
 def small_log(env):

@@ -13,13 +13,13 @@ from pathlib import Path
 
 sys.path.append(str(Path(__file__).resolve().parents[1]))
 
-from cairntest import Cairn, Cluster, check, wait_until
+from cairntest import UNCOMPRESSED, Cairn, Cluster, check, wait_until
 
 UNSHARE = ["unshare", "--map-root-user", "--mount"]
 LIMIT_S = 60
 MIB = 1 << 20
 SHARDS = 4
-SMALL_FILES = {"log.file.bytes": "8M", "log.reserve.bytes": "8M"}
+SMALL_FILES = {**UNCOMPRESSED, "log.file.bytes": "8M", "log.reserve.bytes": "8M"}
 LINES = (random.Random(1).randbytes(50000).hex() + "\n") * 100  # 10 MB
 
 

@@ -9,10 +9,10 @@ from pathlib import Path
 
 sys.path.append(str(Path(__file__).resolve().parents[1]))
 
-from cairntest import Cairn, Cluster, check, wait_until
+from cairntest import UNCOMPRESSED, Cairn, Cluster, check, wait_until
 
 LIMIT_S = 60
-CONFIG = {"log.file.bytes": "8M", "log.reserve.bytes": "32M", "log.max.bytes": "1G"}
+CONFIG = {**UNCOMPRESSED, "log.file.bytes": "8M", "log.reserve.bytes": "32M", "log.max.bytes": "1G"}
 LINES = (random.Random(1).randbytes(50000).hex() + "\n") * 100  # 10 MB
 
 

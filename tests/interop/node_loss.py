@@ -27,8 +27,8 @@ LOGS = {
     "log.file.bytes": "8M",
     "retention.check.interval.ms": 1000,
 }
-FILLER = os.urandom(100_000)
-VALUE = FILLER[:4000]
+FILLER_BYTES = 100_000  # Values are random, so that they take as much space when they are packed.
+VALUE_BYTES = 4000
 
 
 class Ledger(threading.Thread):
@@ -62,7 +62,7 @@ class Ledger(threading.Thread):
         while not self.stopping.wait(0.5):
             for partition in range(PARTITIONS):
                 number += 1
-                self.producer.produce("t", VALUE, str(number), partition, on_delivery=self.delivered)
+                self.producer.produce("t", os.urandom(VALUE_BYTES), str(number), partition, on_delivery=self.delivered)
             self.producer.poll(0)
             self.read()
 
@@ -93,10 +93,10 @@ def fill(cluster, cairn, percent):
     rounds = 0
     while max(fills(cairn).values()) < percent:
         for partition in range(PARTITIONS):
-            producer.produce("t", FILLER, partition=partition)
+            producer.produce("t", os.urandom(FILLER_BYTES), partition=partition)
         check(producer.flush(LIMIT_S) == 0, "the topic cannot be filled")
         rounds += 1
-    cairn.run(f"topic alter t --config retention.bytes={rounds * len(FILLER)} --yes")
+    cairn.run(f"topic alter t --config retention.bytes={rounds * FILLER_BYTES} --yes")
 
 
 def findings(cairn):

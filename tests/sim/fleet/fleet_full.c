@@ -550,6 +550,7 @@ static void strike(struct fleet *c)
 
     fleet_end_faults(c);
     fill(f);
+    f->shrinks = true;
     if (f->scene == SHRINKS) {
         set_limits(f, c->n);
         restart(c, (f->small + 1) % c->n);
@@ -710,6 +711,7 @@ static void configure(struct fleet *c)
     fleet_set_shards(c, (uint32_t)fleet_draw(c, 1, 2));
     c->config.are_shards_final = true;
     c->config.one_directory = true;
+    c->config.plain_runs = f->kind == ONCE; /* its records have no values that could be random */
     /* In small files, headers take so much room that the cleaner would never rest. */
     f->room_bytes = (int64_t)ROOM_BYTES << full_is_steady(f);
     c->config.log_file_bytes = (uint64_t)FILE_BYTES << full_is_steady(f);

@@ -99,7 +99,8 @@ static void on_produced(void *data, int status, const struct frame *frame)
  * erased. */
 static size_t build_batch(struct full *f, uint8_t **bytes)
 {
-    static const uint8_t value[VALUE_BYTES];
+    uint8_t value[VALUE_BYTES] = {0};
+    struct sim_rng rng;
     struct record_builder b;
     size_t size = 0;
     int rv = 0;
@@ -109,6 +110,9 @@ static size_t build_batch(struct full *f, uint8_t **bytes)
         uint32_t key = f->next_key++;
         uint16_t short_key = (uint16_t)client_random(f->net, f->keys);
         int32_t value_size = f->kind == ONCE ? 0 : VALUE_BYTES;
+        sim_rng_init(&rng, key);
+        sim_rng_fill(&rng, value,
+                     f->shrinks && oracle_values_shrink(f->fleet->oracle, key) ? value_size / 3 : value_size);
         rv = f->kind == ONCE || full_is_steady(f)
                  ? record_builder_append(&b, &key, sizeof key, value, value_size, NULL, 0, env_wall_ms(f->env))
                  : record_builder_append(&b, &short_key, sizeof short_key, value, value_size, NULL, 0,

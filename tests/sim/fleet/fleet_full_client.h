@@ -45,6 +45,7 @@ struct full {
     unsigned n_small;    /* with those after it */
     bool by_disk;        /* their file systems limit them, and not log.max.bytes */
     uint32_t keys;       /* COMPACTED: of each partition */
+    bool shrinks;        /* the log has been full, so values may be compressible now */
     unsigned cuts;       /* of the power, between two heads of an extract: so many are still to come */
     int64_t compacted;   /* COMPACTED: the tombstones of partition 0 before this offset must expire */
     int64_t lane_bytes;  /* the client writes until each partition has so much */

@@ -53,6 +53,7 @@ struct fleet_settings {
     uint64_t log_file_bytes;
     uint64_t log_reserve_bytes; /* 0: the usual one */
     bool one_directory;         /* no node has log.dirs, whatever the seed is */
+    bool plain_runs;            /* log.compression=none, whatever the seed is */
     uint64_t cache_bytes;
     struct group_snapshot_limits snapshots;
     uint32_t election_timeout_ms;

@@ -65,6 +65,7 @@ static void configure(struct fleet_node *n, struct node_params *p)
                                               .first_read_bytes = fleet_choice(c, "first read", 4) << 16,
                                               .open_files_max = fleet_choice(c, "open files", 11),
                                               .small_pages = fleet_choice(c, "small pages", 3) != 0};
+    cluster->log_tuning.plain_runs = c->config.plain_runs || fleet_choice(c, "plain runs", 8) == 0;
     cluster->cache_max_bytes = c->config.cache_bytes;
     cluster->snapshots = c->config.snapshots;
     cluster->election_timeout_ms = c->config.election_timeout_ms;

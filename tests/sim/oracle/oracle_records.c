@@ -120,6 +120,8 @@ static void check_carried(struct oracle *o, const struct oracle_part *part)
 
 /* ---- values ---------------------------------------------------------------------------------------------------------- */
 
+#define VALUE_PHASE_RECORDS 2000 /* of a stream: several log files */
+
 static uint64_t mix(uint64_t z)
 {
     z = (z ^ (z >> 30)) * 0xbf58476d1ce4e5b9u;
@@ -142,16 +144,29 @@ uint32_t oracle_value_size(const struct oracle *o, uint32_t stream, uint32_t seq
     return ORACLE_VALUE_MIN + (uint32_t)((z >> 20) % 400);
 }
 
+/* A quarter of the seeds have random values, half have ones that shrink to about a third, and the rest change between
+ * the two. */
+bool oracle_values_shrink(const struct oracle *o, uint32_t seq)
+{
+    uint64_t kind = mix(o->seed) % 4;
+
+    if (kind == 3) {
+        return seq / VALUE_PHASE_RECORDS % 2 == 0;
+    }
+    return kind != 0;
+}
+
 void oracle_value(const struct oracle *o, uint32_t stream, uint32_t seq, uint8_t *out)
 {
     uint32_t size = oracle_value_size(o, stream, seq);
     uint64_t z = value_seed(o, stream, seq);
     const uint32_t head[3] = {stream, seq, size};
+    uint64_t mask = oracle_values_shrink(o, seq) ? 0xffff : UINT64_MAX;
 
     memcpy(out, head, sizeof head);
     for (uint32_t i = sizeof head; i < size; i += 8) {
         z += 0x9e3779b97f4a7c15u;
-        uint64_t word = z ^ (z >> 29);
+        uint64_t word = (z ^ (z >> 29)) & mask;
         memcpy(out + i, &word, size - i < 8 ? size - i : 8);
     }
 }

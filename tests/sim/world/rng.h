@@ -4,7 +4,9 @@
 #define CAIRN_SIM_RNG_H
 
 #include <stdbool.h>
+#include <stddef.h>
 #include <stdint.h>
+#include <string.h>
 
 struct sim_rng {
     uint64_t s[4];
@@ -35,6 +37,15 @@ static inline uint64_t sim_rng_next(struct sim_rng *rng)
     s[2] ^= t;
     s[3] = (s[3] << 45) | (s[3] >> 19);
     return result;
+}
+
+/* Bytes that no compression shrinks. */
+static inline void sim_rng_fill(struct sim_rng *rng, uint8_t *bytes, size_t size)
+{
+    for (size_t at = 0; at < size; at += sizeof(uint64_t)) {
+        uint64_t word = sim_rng_next(rng);
+        memcpy(bytes + at, &word, size - at < sizeof word ? size - at : sizeof word);
+    }
 }
 
 /* [0, n); 0 for n == 0. */

@@ -920,6 +920,7 @@ static void it_pauses_while_the_log_is_nearly_full(void **state)
 
     door_defaults(&w.door);
     w.door.log_max_bytes = 48u << 20;
+    w.door.plain_runs = true;
     w.door.memory_max_bytes = 32u << 20;
     w.door.cache_bytes = 4u << 20;
     open_world(1);

@@ -72,7 +72,7 @@ static struct group_health health(void)
 
 static void update(void)
 {
-    static const uint8_t value[VALUE_BYTES];
+    uint8_t value[VALUE_BYTES];
     uint8_t memory[2 * VALUE_BYTES];
     struct door_conn *c = door_connect(&d, door_leader(&d, &topic, 0));
     uint32_t key = updates++ % KEYS;
@@ -80,6 +80,7 @@ static void update(void)
     uint8_t *batch;
     size_t size;
 
+    door_fill_value(value, sizeof value);
     record_builder_init(&b, memory, sizeof memory);
     assert_int_equal(
         record_builder_append(&b, &key, sizeof key, value, sizeof value, NULL, 0, sim_world_wall_ms(d.world)), 0);

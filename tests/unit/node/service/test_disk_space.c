@@ -29,6 +29,7 @@ static int setup_disks(void **state)
     d.shards = d.n_log_dirs = 2;
     d.log_max_is_auto = true;
     d.log_file_bytes = MIB / 4;
+    d.plain_runs = true;
     d.log_reserve_bytes = 3 * MIB / 2;
     d.log_dirs[0] = (struct cluster_log_dir){.path = LARGE};
     d.log_dirs[1] = (struct cluster_log_dir){.path = SMALL};

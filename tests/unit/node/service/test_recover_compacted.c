@@ -231,7 +231,7 @@ static void a_follower_that_awaits_a_snapshot_keeps_the_extract(void **state)
 /* A full log may refuse a batch, but compaction must make room for it. */
 static void write_large_values(uint32_t begin, uint32_t end)
 {
-    static const uint8_t value[LARGE_BYTES];
+    static uint8_t value[LARGE_BYTES];
     static uint8_t memory[(LARGE_BATCH + 1) * LARGE_BYTES];
     struct record_builder b;
     uint8_t *batch;
@@ -242,6 +242,7 @@ static void write_large_values(uint32_t begin, uint32_t end)
         for (uint32_t i = 0; i < LARGE_BATCH; i++, key++) {
             char text[16];
             int32_t length = snprintf(text, sizeof text, "%u", key);
+            door_fill_value(value, sizeof value);
             assert_int_equal(
                 record_builder_append(&b, text, length, value, sizeof value, NULL, 0, sim_world_wall_ms(d.world)), 0);
             newest[key] = end_offset++;
