@@ -31,7 +31,7 @@ RETRIABLE = ("NOT_LEADER", "LEADER_NOT_READY", "TIMEOUT", "UNKNOWN_OUTCOME", "NO
 PAGE = os.sysconf("SC_PAGE_SIZE")
 PORTS = 3  # of a node: peers, clients, Kafka's clients
 # For tests that fill a log with records that would compress well, or that damage a record in its file.
-UNCOMPRESSED = {"log.compression": "none"}
+UNCOMPRESSED = {"log.compression": "false"}
 
 
 def check(condition, text):

@@ -1,11 +1,11 @@
 """Compacted topics on real nodes, read with our client and with librdkafka."""
-import glob
 import json
 import random
 import re
 import subprocess
 
 import wire
+from cairntest import stored
 from cluster import Cluster, check, wait_until
 from command import Program
 from disks import LIMIT_S, RottingCluster, flip, rot, wait_logged
@@ -84,7 +84,7 @@ def rot_table(env, cluster, rotting):
 
     def places(node, key):
         """Where the new value stands without the old one."""
-        for path in glob.glob(node.data_dir + "/shard-*/wal-*.log"):
+        for path in stored.log_files(node.data_dir):
             with open(path, "rb") as f:
                 data = f.read(4 << 20)
             yield from ((path, m.start()) for m in re.finditer(b"new-" + key.encode(), data)

@@ -5,7 +5,8 @@ import shutil
 import struct
 import subprocess
 
-from cluster import SCALE, Cluster, check, wait_until
+from cairntest import stored
+from cluster import SCALE, UNCOMPRESSED, Cluster, check, wait_until
 from operating import Operator
 
 LIMIT_S = 90
@@ -13,7 +14,11 @@ RECORD_HEADERS = 40 + 64 + 61  # bytes before a batch's first record: of the sha
 
 
 class RottingCluster(Cluster):
-    """Its logs may tell of corrupt data."""
+    """Its logs may tell of corrupt data. Packs are not compressed, so that places() finds a record in them."""
+
+    def __init__(self, *arguments, **options):
+        super().__init__(*arguments, **options)
+        self.config |= UNCOMPRESSED
 
     def check_logs(self):
         for node in self.nodes.values():
@@ -45,8 +50,8 @@ class Local(Operator):
 
 
 def places(node, text):
-    """Where @text stands in the node's shard logs."""
-    for path in sorted(glob.glob(os.path.join(node.data_dir, "shard-*", "wal-*.log"))):
+    """Where @text stands in the node's log files and packs."""
+    for path in map(str, stored.log_files(node.data_dir)):
         try:
             with open(path, "rb") as f:
                 data = f.read(1 << 20)
@@ -82,7 +87,7 @@ def wait_three(cairn, node):
 
 def lost_majority(env):
     """Two nodes of three are lost with records that the third lacks. They return after the recovery, and do no harm."""
-    with Cluster.started(env.build_dir) as cluster:
+    with Cluster.started(env.build_dir, config=UNCOMPRESSED) as cluster:
         cairn = Writer(env, cluster)
         one, two, three = cluster.nodes.values()
         cluster.create_topic("t", 1)
@@ -181,7 +186,7 @@ def metadata_damaged(env):
 
 def listed_alone(env):
     """An interrupted recovery leaves one replica listed. That is reported, and the next recovery brings back three."""
-    with Cluster.started(env.build_dir) as cluster:
+    with Cluster.started(env.build_dir, config=UNCOMPRESSED) as cluster:
         cairn = Operator(env, cluster)
         cluster.create_topic("t", 2)
         cairn.run("--timeout 60s partition move t/1 --to 3 --wait")
@@ -265,14 +270,19 @@ def rot_everywhere(env):
         wait_until("there is a witness", lambda: os.path.exists(witness) and os.path.getsize(witness) > 0, LIMIT_S)
         cluster.power_cut()
         try_fsck(env, nodes[0])
-        for times, first in ((1, 0), (2, 3)):  # while they are down; while they run, and nobody reads
-            for node, value in zip(nodes, values[first:]):
+
+        def repair(times, *spots):
+            for node, value in spots:
                 rot(node, value)
             cluster.restart_all()
-            for node in nodes:
+            for node, _ in spots:
                 wait_logged(node, "entry_repaired", times)
                 wait_until("the damaged file is gone", lambda: not list(places(node, "falue-")), LIMIT_S, 0.1)
             cairn.expect("t", *values)
+        repair(1, *zip(nodes, values))  # while they are down
+        for node in nodes:  # while they run, and nobody reads. All records now share one run of a pack
+            wait_until("it is packed", lambda: any("pack-" in path for path, _ in places(node, "value-3")), LIMIT_S, 0.1)
+            repair(2, (node, "value-3"))
         cairn.run("cluster check", None, "has found damaged files")
         cairn.run("cluster status", 0, "SCRUBBED")
         cluster.power_cut()
@@ -282,7 +292,7 @@ def rot_everywhere(env):
 
 def lost_disks(env):
     """Two nodes of three lose their disks. After the recovery they get new ones, and the partition its replicas."""
-    with Cluster.started(env.build_dir) as cluster:
+    with Cluster.started(env.build_dir, config=UNCOMPRESSED) as cluster:
         cairn = Writer(env, cluster)
         one, *lost = cluster.nodes.values()
         cluster.create_topic("t", 1)

@@ -7,7 +7,6 @@
   charges   Java and Python each send the same 100,000 charges while leaders are killed (needs Maven and a JDK)"""
 import argparse
 import collections
-import glob
 import logging
 import os
 import re
@@ -25,6 +24,7 @@ sys.path[:0] = [HERE, os.path.join(HERE, "../integration")]
 
 import wire  # noqa: E402
 from cluster import check, say, wait_until  # noqa: E402
+from cairntest import stored  # noqa: E402
 from disks import RottingCluster, flip  # noqa: E402
 from exactly_once import PROGRAMS, Java  # noqa: E402
 from monitoring import scrape  # noqa: E402
@@ -232,10 +232,15 @@ def rules(args):
 def rot_block(node, number):
     """Flips a bit in this part of each sealed file. The header of such an entry has the highest bit in its group."""
     header = re.compile(rb"\x01\x03\0\0.{10}[^\0]\x80" + re.escape(struct.pack("<QQ", number, 1)), re.S)
-    for path in glob.glob(os.path.join(node.data_dir, "shard-0", "wal-*.log")):
-        with open(path, "rb") as f:
-            for found in header.finditer(f.read()):
-                flip(path, found.start() + 100)
+    run = re.compile(rb"\x0d\0\0\0(.{4})\0{4}.{6}[^\0]\x80.{16}(.{16})", re.S)  # the same, in a pack
+    for path in stored.log_files(node.data_dir):
+        data = path.read_bytes()
+        for found in header.finditer(data):
+            flip(path, found.start() + 100)
+        for found in run.finditer(data):
+            length, first, position, n = struct.unpack("<IQII", found[1] + found[2])
+            if position == found.start() - 4 and first <= number < first + n:
+                flip(path, position + length)
 
 
 def files(args):

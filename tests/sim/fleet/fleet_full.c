@@ -339,7 +339,7 @@ static void set(struct full *f, const char *key, uint64_t value)
 static void write_until(struct full *f, int64_t lane_bytes)
 {
     f->lane_bytes = lane_bytes;
-    await_within(f, LIMIT_NS + (SIM_MS * WAL_LAST_ROOM_WAIT_MS * (f->n_small - 1)), is_written,
+    await_within(f, LIMIT_NS + (SIM_MS * LOG_WAIT_MAX_MS * (f->n_small - 1)), is_written,
                  "the records are neither written nor refused");
     f->lane_bytes = 0;
 }

@@ -286,7 +286,8 @@ void oracle_erasure_check_replica(struct oracle *o, const struct partition *p)
 
     if (is_passing && p->plain_end > 0 && c->written_bytes == 0 && p->settings.compaction.segment_bytes == 0) {
         ORACLE_CHECK_RARE("few runs replace their extracts whole", o,
-                          (int64_t)p->replica.shard->wal->announced_bytes >= compactor_copy_bytes(p, p->plain_end),
+                          (int64_t)p->replica.shard->wal->account.extract_bytes >=
+                              compactor_copy_bytes(p, p->plain_end),
                           "erasure: no room is kept for the plain pass of group %" PRIu64, p->replica.id);
     }
 }

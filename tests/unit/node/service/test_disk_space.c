@@ -184,7 +184,9 @@ static void an_enlarged_disk_takes_records_without_a_restart(void **state)
     for (unsigned i = 0; i < 150; i++) {
         write_records(&topic, 0, BATCH_RECORDS);
     }
-    assert_false(has_finding("log_full", "", "") || has_finding("log_filling", "", ""));
+    assert_false(has_finding("log_full", "", ""));
+    door_run(&d, LOG_WAIT_REPORT_MS); /* producers have waited for the cleaner while the log filled up */
+    assert_false(has_finding("log_filling", "", ""));
 }
 
 static uint64_t limit_of(unsigned shard)

@@ -50,7 +50,7 @@ static bool has_healed_what_fits(void)
 
 static void heal_what_fits(void)
 {
-    begin(4, 77);
+    begin(4, 75);
     lose_node(LOST);
     WRITE_UNTIL(has_healed_what_fits())
     assert_in_range(replicas_on(LOST), 1, REPLICAS_OF_NODE - 3);
@@ -445,15 +445,14 @@ static void an_erasure_without_room_is_reported_although_the_cleaner_is_busy(voi
 }
 
 /* As if producers took whatever the cleaner frees. It runs after each event, as a condition that never holds. */
-static bool keep_below_97_percent_with_busy_cleaner(void *shard)
+static bool keep_below_97_percent(void *shard)
 {
     struct wal_budget *budget = log_space_budget(shard);
     struct wal_space space;
 
     wal_space(shard_wal(shard), &space);
-    uint64_t max_bytes = wal_budget_max_bytes(shard_wal(shard)) - space.limit_bytes + (space.used_bytes * 1000 / 968);
+    uint64_t max_bytes = budget->max_bytes - space.limit_bytes + (space.used_bytes * 1000 / 968);
     atomic_store(&budget->max_bytes, max_bytes);
-    atomic_store(&budget->cleaning_until_ms, UINT64_MAX);
     return false;
 }
 
@@ -473,13 +472,12 @@ static void a_pass_that_runs_out_of_room_ends_and_is_reported(void **state)
     struct shard *shard = shard_of_node(1, 0);
     erase_key("7");
     assert_true(door_until(&d, runs_pass, shard, LIMIT_MS));
-    assert_false(door_until(&d, keep_below_97_percent_with_busy_cleaner, shard, 150000));
+    assert_false(door_until(&d, keep_below_97_percent, shard, 150000));
     assert_false(runs_pass(shard));
     assert_int_equal(shard->stats.compactions_failed, 1);
     assert_true(has_finding("erasure_blocked", "no room", ""));
 
     atomic_store(&log_space_budget(shard)->max_bytes, d.log_max_bytes);
-    atomic_store(&log_space_budget(shard)->cleaning_until_ms, 0);
     IDLE_UNTIL(metadata_fsm_erasure(metadata())->results[0]->disks_ms != 0)
 }
 
