@@ -10,6 +10,8 @@ set(launcher fleet/fleet_node.c libcairn/real_client_group.c libcairn/real_clien
 cairn_room(cairn_sim_launcher SOURCES ${launcher} FOLDERS oracle LIBS cairn_sim_env cairn_node cairn_client_engine)
 # oracle/oracle_entries.c records what the nodes write.
 target_link_options(cairn_sim_launcher INTERFACE -Wl,--wrap=wal_append,--wrap=wal_group_create,-u,__wrap_wal_append)
+# oracle/oracle_space.c learns who waits for space.
+target_link_options(cairn_sim_launcher INTERFACE -Wl,--wrap=wal_room,--wrap=wal_reserve,-u,__wrap_wal_room)
 file(GLOB runs CONFIGURE_DEPENDS RELATIVE ${CMAKE_CURRENT_SOURCE_DIR} fleet/*.c workload/*.c libcairn/*.c)
 list(REMOVE_ITEM runs ${launcher})
 cairn_room(cairn_sim_cluster SOURCES ${runs} LIBS cairn_sim_launcher)

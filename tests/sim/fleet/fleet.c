@@ -724,6 +724,10 @@ static void last_faults(struct fleet *c)
         fleet_sleeps(c);
     }
     c->over = true;
+    if (is_whole(c) && fleet_choice(c, "fsck", 3) == 0) {
+        fleet_fsck(c);
+        wait_replaced(c);
+    }
     if (is_whole(c) && fleet_scrubs(c)) {
         fleet_repairs(c);
     }

@@ -53,7 +53,7 @@ struct fleet_settings {
     uint64_t log_file_bytes;
     uint64_t log_reserve_bytes; /* 0: the usual one */
     bool one_directory;         /* no node has log.dirs, whatever the seed is */
-    bool plain_runs;            /* log.compression=none, whatever the seed is */
+    bool plain_runs;            /* log.compression=false, whatever the seed is */
     uint64_t cache_bytes;
     struct group_snapshot_limits snapshots;
     uint32_t election_timeout_ms;
@@ -172,6 +172,7 @@ void fleet_clocks_start(struct fleet *c, uint64_t begin_ns);
 void fleet_day_goes_by(struct fleet *c);
 void fleet_sleeps(struct fleet *c);            /* all nodes run, and nobody has work */
 void fleet_repairs(struct fleet *c);           /* likewise */
+void fleet_fsck(struct fleet *c);              /* likewise */
 void fleet_put_back_copy(struct fleet *c);     /* likewise; the last step of a run */
 /* All nodes run, and every group has its members. Returns the node that has lost a log, and has yet to be filled. */
 struct fleet_node *fleet_grow_with_lost_log(struct fleet *c);

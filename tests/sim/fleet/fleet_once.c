@@ -10,6 +10,7 @@
 #include "node/shard/once/once_internal.h"
 #include "raft/group/internal.h"
 #include "raft/wal/wal_internal.h"
+#include "tests/sim/oracle/stored_entry.h"
 #include "tests/sim/workload/charges.h"
 #include "tests/sim/fleet/fleet_bank.h"
 #include "tests/sim/workload/timeouts.h"
@@ -45,15 +46,17 @@ static void rot(struct fleet *c)
 
     for (const struct sealed_file *f = p == NULL ? NULL : sealed_files(p->replica.group); f != NULL; f = f->next) {
         struct wal *wal = p->replica.shard->wal;
-        const struct wal_item *item =
-            f->whole ? wal_index_at(&wal_group_find(wal, f->log)->index, fleet_draw(c, 1, f->parts)) : NULL;
-        char path[ENV_PATH_MAX];
+        const struct wal_index *index = f->whole ? &wal_group_find(wal, f->log)->index : NULL;
+        uint64_t part = f->whole ? fleet_draw(c, 1, f->parts) : 0;
+        const struct wal_item *item = f->whole ? wal_index_at(index, part) : NULL;
+        struct stored_entry stored;
         if (item != NULL && item->file < wal->n_slots &&
-            item->position + FLUSH_BYTES_MAX < wal->slots[item->file]->synced_end) {
-            wal_path(wal, "wal", wal->slots[item->file]->sequence, path);
+            (item->run_entries > 0 || item->position + FLUSH_BYTES_MAX < wal->slots[item->file]->synced_end) &&
+            stored_entry_find(index, part, &stored)) {
             oracle_trace(c->oracle, "once: the file from %" PRIu64 " on rots on n%u", f->begin, i + 1);
-            oracle_counts(c->oracle)->entries_rotted += sim_node_flip_bit(
-                c->nodes[i].machine, path, item->position + WAL_ENTRY_OVERHEAD + fleet_draw(c, 0, item->length - 1), 0);
+            oracle_counts(c->oracle)->runs_rotted += stored.is_packed;
+            oracle_counts(c->oracle)->entries_rotted +=
+                sim_node_flip_bit(c->nodes[i].machine, stored.path, fleet_draw(c, stored.payload, stored.end - 1), 0);
             wal_cache_shrink(wal, 0);
         }
     }

@@ -3,6 +3,7 @@
 #include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include "node/cluster/cluster_internal.h"
 #include "node/fsm/cluster_features.h"
@@ -11,6 +12,7 @@
 #include "raft/wal/wal_internal.h"
 #include "tests/sim/fleet/fleet_internal.h"
 #include "tests/sim/oracle/oracle_internal.h"
+#include "tests/sim/oracle/stored_entry.h"
 
 #define SPOTS_MAX 6
 #define LIMIT_S 90
@@ -19,7 +21,7 @@ struct spot {
     struct fleet_node *node;
     uint64_t index;
     uint32_t crc; /* of the payload, before */
-    char path[ENV_PATH_MAX];
+    struct stored_entry stored;
 };
 
 static struct group *replica_on(const struct fleet_node *n, uint64_t group)
@@ -29,24 +31,22 @@ static struct group *replica_on(const struct fleet_node *n, uint64_t group)
     return shards == NULL ? NULL : group_host_find(shard_host(shards_of_group(shards, group)), group);
 }
 
-/* Where the entry is on disk, and the checksum of the payload that stands there. False: it is not kept. */
-static bool peek(struct spot *s, struct group *g, struct wal_item *item)
+static const struct wal_index *index_of(const struct spot *s, const struct group *g)
 {
-    struct wal *wal = g->host->wal;
-    const struct wal_index *index = &(s->index < ENTRY_EXTRACT_INDEX ? g->wal : g->extracts.log)->index;
-    uint8_t *bytes;
+    return &(s->index < ENTRY_EXTRACT_INDEX ? g->wal : g->extracts.log)->index;
+}
 
-    if (wal_index_at(index, s->index) == NULL || wal_page_need(wal, *wal_index_page(index, s->index)) != 0) {
+/* Where the entry is on disk, and the checksum of the payload that stands there. False: no such batch is kept. */
+static bool peek(struct spot *s, struct group *g)
+{
+    const struct wal_index *index = index_of(s, g);
+
+    if (!stored_entry_find(index, s->index, &s->stored) || wal_index_at(index, s->index)->kind != ENTRY_BATCH) {
         return false;
     }
-    *item = *wal_index_at(index, s->index);
-    if (item->file >= wal->n_slots || item->kind != ENTRY_BATCH || (bytes = malloc(item->length)) == NULL) {
-        return false;
-    }
-    wal_path(wal, "wal", wal->slots[item->file]->sequence, s->path);
-    s->crc = crc32c(0, bytes,
-                    sim_node_file_peek(s->node->machine, s->path, item->position + WAL_ENTRY_OVERHEAD, bytes, item->length));
-    free(bytes);
+    struct entry *entry = stored_entry_read(index, s->index);
+    s->crc = entry == NULL ? 0 : crc32c(0, entry->data, entry->length);
+    entry_release(entry);
     return true;
 }
 
@@ -123,37 +123,65 @@ static void forget_cache(struct fleet *c, uint64_t group)
 static void check_spot(struct fleet *c, const struct spot *before, uint64_t group)
 {
     struct spot now = *before;
-    struct wal_item item;
     struct group *g;
 
-    for (unsigned s = 0; sim_node_file_size(now.node->machine, before->path) != UINT64_MAX; s++) {
+    for (unsigned s = 0; sim_node_file_size(now.node->machine, before->stored.path) != UINT64_MAX; s++) {
         if (s == LIMIT_S) {
             oracle_violation(c->oracle, "node %u still has %s, where entry %" PRIu64 " of group %" PRIu64 " has rotted",
-                             now.node->i + 1, before->path, now.index, group);
+                             now.node->i + 1, before->stored.path, now.index, group);
         }
         sim_world_run_for(c->world, SIM_S);
     }
     g = replica_on(now.node, group);
-    if (g != NULL && peek(&now, g, &item) && now.crc != before->crc) {
+    if (g != NULL && peek(&now, g) && now.crc != before->crc) {
         oracle_violation(c->oracle, "group %" PRIu64 ": node %u has other bytes in entry %" PRIu64 " after its repair",
                          group, now.node->i + 1, now.index);
     }
 }
 
-/* A start cannot pass over a rotten header, so only payloads rot before a @restart. */
-static bool rot_spot(struct fleet *c, struct spot *s, struct group *g, bool restart)
+/* A run is damaged as a whole, so two spots may hit the same entries. */
+static bool overlaps(const struct spot *s, const struct spot *others, unsigned n)
 {
-    struct wal_item item;
-    uint64_t at;
+    for (const struct spot *other = others; other < others + n; other++) {
+        if (s->stored.first <= other->stored.last && other->stored.first <= s->stored.last) {
+            return true;
+        }
+    }
+    return false;
+}
 
-    if (g == NULL || !g->host->wal->closed_off || g->host->wal->flush.running || !peek(s, g, &item)) {
+/* A start reads the changes of members, the last entry and the head of the extract, and stops without them. */
+static bool is_read_by_start(const struct spot *s, const struct group *g)
+{
+    const struct wal_index *index = index_of(s, g);
+
+    for (uint64_t i = MAX(s->stored.first, index->first); i <= MIN(s->stored.last, index->last); i++) {
+        uint8_t kind = wal_index_at(index, i)->kind;
+        if (i == index->last || kind == ENTRY_CHANGE || (i >= ENTRY_EXTRACT_INDEX && kind != ENTRY_BATCH)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Damages spots[n], unless that would hit an entry of an earlier spot. A start cannot pass over a rotten header, so only
+ * payloads rot before a @restart. */
+static bool rot_spot(struct fleet *c, struct spot *spots, unsigned n, struct group *g, bool restart)
+{
+    struct spot *s = &spots[n];
+
+    if (g == NULL || !g->host->wal->closed_off || g->host->wal->flush.running || !peek(s, g) || overlaps(s, spots, n)) {
         return false;
     }
-    at = fleet_draw(c, restart ? WAL_ENTRY_OVERHEAD : 0, WAL_ENTRY_OVERHEAD + item.length - 1);
-    oracle_trace(c->oracle, "cluster: entry %" PRIu64 " of group %" PRIu64 " rots on n%u", s->index, g->id,
-                 s->node->i + 1);
+    if (restart && s->stored.is_packed && is_read_by_start(s, g)) {
+        return false;
+    }
+    uint64_t at = fleet_draw(c, restart ? s->stored.payload : s->stored.begin, s->stored.end - 1);
+    oracle_trace(c->oracle, "cluster: entry %" PRIu64 " of group %" PRIu64 " rots on n%u: %s at %" PRIu64, s->index,
+                 g->id, s->node->i + 1, s->stored.path, at);
     oracle_counts(c->oracle)->entries_rotted++;
-    return sim_node_flip_bit(s->node->machine, s->path, item.position + at, (unsigned)fleet_draw(c, 0, 7));
+    oracle_counts(c->oracle)->runs_rotted += s->stored.is_packed;
+    return sim_node_flip_bit(s->node->machine, s->stored.path, at, (unsigned)fleet_draw(c, 0, 7));
 }
 
 static void check_spots(struct fleet *c, const struct spot *spots, unsigned n, uint64_t group, bool restart)
@@ -191,8 +219,11 @@ static void rot_extracts(struct fleet *c, const struct metadata_partition *p, bo
         x->print += equal ? 0 : i;
         spots[n] = (struct spot){.node = &c->nodes[p->replicas[i].node - 1],
                                  .index = x->now.first + (place + i) % (x->now.end - x->now.first)};
-        oracle_get_replica(c->oracle, spots[n].node->i, p->group)->rotted_extract = spots[n].index;
-        n += rot_spot(c, &spots[n], groups[i], restart);
+        if (rot_spot(c, spots, n, groups[i], restart)) {
+            struct seen_replica *r = oracle_get_replica(c->oracle, spots[n].node->i, p->group);
+            r->rotted_first = spots[n].stored.first;
+            r->rotted_last = spots[n++].stored.last;
+        }
         wal_cache_shrink(groups[i]->host->wal, 0);
     }
     oracle_counts(c->oracle)->extracts_rotted += n;
@@ -213,7 +244,7 @@ static void rot_logs(struct fleet *c, bool restart)
     for (unsigned i = 0; i < SPOTS_MAX; i++) {
         spots[n] =
             (struct spot){.node = &c->nodes[i % c->n], .index = first + i * stride + fleet_draw(c, 0, stride - 1)};
-        n += rot_spot(c, &spots[n], replica_on(spots[n].node, group), restart);
+        n += rot_spot(c, spots, n, replica_on(spots[n].node, group), restart);
     }
     forget_cache(c, group);
     check_spots(c, spots, n, group, restart);

@@ -168,6 +168,15 @@
     X(files_sorted)                                                                                                    \
     X(coalesced_bytes)                                                                                                 \
     X(carried_bytes)                                                                                                   \
+    X(packed_bytes)                                                                                                    \
+    X(saved_bytes)      /* by packing */                                                                               \
+    X(decoded_bytes)    /* of runs that were read */                                                                   \
+    X(packs_recovered)                                                                                                 \
+    X(packs_dropped)                                                                                                   \
+    X(packs_fscked)     /* damaged ones */                                                                             \
+    X(runs_rotted)                                                                                                     \
+    X(space_waits)      /* of writers for which the live data left room */                                             \
+    X(producer_waits)   /* for the cleaner */                                                                          \
     X(disk_reads)       /* reads of the shard log that memory could not answer */                                      \
     X(duplicates)       /* batches that a leader already had */                                                        \
     X(entry_bytes_in)   /* received by followers */                                                                    \

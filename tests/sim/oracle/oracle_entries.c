@@ -119,18 +119,26 @@ struct entry *oracle_committed_entry(const struct seen_group *g, uint64_t index)
     return entry;
 }
 
+struct oracle *oracle_of_env(struct env *env, unsigned *i)
+{
+    for (struct oracle *o = watching; o != NULL && env->ops == &sim_ops; o = o->next) {
+        for (*i = 0; *i < o->nodes; ++*i) {
+            if (o->machines[*i] == sim_loop_of(env)->node) {
+                return o;
+            }
+        }
+    }
+    return NULL;
+}
+
 /* A group's other logs have its snapshots and extracts. */
 static void record_write(struct wal *wal, uint64_t log, const struct wal_write *write)
 {
-    if (group_of_log(log) != log || wal->env->ops != &sim_ops) {
-        return;
-    }
-    for (struct oracle *o = watching; o != NULL; o = o->next) {
-        for (unsigned i = 0; i < o->nodes; i++) {
-            for (uint32_t k = 0; o->machines[i] == sim_loop_of(wal->env)->node && k < write->n_entries; k++) {
-                (void)oracle_record_entry(o, oracle_group(o, log), write->entries[k]);
-            }
-        }
+    unsigned i;
+    struct oracle *o = group_of_log(log) == log ? oracle_of_env(wal->env, &i) : NULL;
+
+    for (uint32_t k = 0; o != NULL && k < write->n_entries; k++) {
+        (void)oracle_record_entry(o, oracle_group(o, log), write->entries[k]);
     }
 }
 

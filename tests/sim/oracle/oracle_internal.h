@@ -8,6 +8,7 @@
 #include "node/fsm/partition/retention.h"
 #include "raft/core/core_config.h"
 #include "tests/sim/oracle/oracle.h"
+#include "tests/sim/oracle/oracle_space.h"
 
 /* Counts a case of the oracle @name as judged or as skipped, and returns @can_judge. */
 #define ORACLE_JUDGES(o, name, can_judge)                                                                              \
@@ -146,7 +147,8 @@ struct seen_replica {
     uint64_t base; /* its log begins after this entry */
     uint64_t extract; /* names the one that was checked last */
     int64_t excess_start;  /* one past the local start at which its extract was first seen with too many deleted bytes */
-    uint64_t rotted_extract; /* the index of its entry that a test has damaged, and checks itself */
+    uint64_t rotted_first; /* a test has damaged these entries of its extract, and checks them itself */
+    uint64_t rotted_last;
     struct seen_gone gone;
     struct {
         uint64_t applied;
@@ -280,6 +282,7 @@ struct oracle {
     uint64_t turns[ORACLE_NODES_MAX][ORACLE_SHARDS_MAX];
     uint64_t snapshots[ORACLE_NODES_MAX][ORACLE_SHARDS_MAX]; /* taken by a shard when its groups were last checked */
     struct last_looks looks[ORACLE_NODES_MAX][ORACLE_SHARDS_MAX];
+    struct seen_space spaces[ORACLE_NODES_MAX][ORACLE_SHARDS_MAX];
     bool leaving[ORACLE_NODES_MAX]; /* stopping in order */
     bool wiped[ORACLE_NODES_MAX];
     bool rotten[ORACLE_NODES_MAX];
@@ -365,6 +368,7 @@ struct entry;
 struct env;
 void oracle_watch_writes(struct oracle *o, unsigned i, struct env *env);
 void oracle_unwatch_writes(struct oracle *o);
+struct oracle *oracle_of_env(struct env *env, unsigned *i); /* that watches this loop, as node @i. NULL: none */
 struct seen_entry *oracle_record_entry(struct oracle *o, struct seen_group *g, const struct entry *entry);
 struct seen_entry *oracle_find_entry(const struct seen_group *g, uint64_t index, uint64_t term); /* NULL: none */
 struct entry *oracle_committed_entry(const struct seen_group *g, uint64_t index);                /* a new copy */

@@ -67,6 +67,7 @@ static void check_raft(struct oracle *o, unsigned i, struct shard *shard)
     uint64_t snapshots = shard_host(shard)->stats.snapshots;
 
     wal_writer_check(shard_wal(shard));
+    oracle_check_space(o, i, shard);
     if (turn % WAL_CHECK_TURNS(turn) == 0) {
         wal_check(shard_wal(shard));
     }

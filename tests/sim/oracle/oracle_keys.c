@@ -12,7 +12,7 @@
 #include "raft/wal/wal_internal.h"
 #include "tests/sim/oracle/oracle_erasure.h"
 #include "tests/sim/oracle/oracle_history.h"
-#include "tests/sim/world/impl.h"
+#include "tests/sim/oracle/stored_entry.h"
 
 void oracle_keys_read(struct oracle *o, const uint8_t *bytes, size_t size, int64_t begin, int64_t end)
 {
@@ -31,31 +31,13 @@ int64_t oracle_keys_end(struct oracle *o)
     return o->keys == NULL ? 0 : o->keys->high_watermark;
 }
 
-/* Looks at the disk without a read, which could fail and would take time. The caller frees the result, which begins
- * with the entry's header. NULL: the entry is damaged. */
-static uint8_t *peek_entry(const struct wal_index *index, uint64_t i, bool is_rotten, struct entry *header)
+/* NULL: the entry is damaged. */
+static struct entry *peek_entry(const struct wal_index *index, uint64_t i, bool is_rotten)
 {
-    struct wal_page *page = *wal_index_page(index, i);
-
-    if (page->chunks == NULL && (is_rotten || wal_page_need(index->wal, page) != 0)) {
+    if ((*wal_index_page(index, i))->chunks == NULL && is_rotten) {
         return NULL; /* the node itself must find out whether that page can be read */
     }
-    struct wal_item item = *wal_index_at(index, i);
-    char path[ENV_PATH_MAX];
-    wal_path(index->wal, "wal", index->wal->slots[item.file]->sequence, path);
-    size_t size = ENTRY_HEADER_SIZE + item.length;
-    uint8_t *bytes = malloc(size);
-    assert(bytes != NULL);
-    if (sim_node_file_peek(index->wal->current->file->loop->node, path,
-                           item.position + WAL_ENTRY_OVERHEAD - ENTRY_HEADER_SIZE, bytes, size) == size &&
-        entry_decode_header(bytes, header) == 0 && header->index == i && header->length == item.length) {
-        header->data = bytes + ENTRY_HEADER_SIZE;
-        if (entry_intact(header)) {
-            return bytes;
-        }
-    }
-    free(bytes);
-    return NULL;
+    return stored_entry_read(index, i);
 }
 
 static bool is_member(const struct seen_replica *r)
@@ -82,21 +64,20 @@ static void check_extract(struct oracle *o, const struct seen_replica *r, const 
     for (uint64_t n = 0; n < x->end - x->first + x->rest_end - x->rest_first; n++) {
         uint64_t i = x->first + n < x->end ? x->first + n : x->rest_first + (x->first + n - x->end);
         /* The heads that a pass or a merge writes on its way still name a damaged entry that it has not reached. */
-        bool is_rotten = o->rotten[r->key.node] || i == r->rotted_extract;
-        struct entry header;
-        uint8_t *bytes = peek_entry(&g->extracts.log->index, i, is_rotten, &header);
-        if (bytes == NULL && !is_rotten) {
+        bool is_rotten = o->rotten[r->key.node] || (i >= r->rotted_first && i <= r->rotted_last);
+        struct entry *entry = peek_entry(&g->extracts.log->index, i, is_rotten);
+        if (entry == NULL && !is_rotten) {
             oracle_violation(o, "group %" PRIu64 ": the extract of node %" PRIu64 " is damaged, but its disk is not",
                              g->id, r->key.node + 1);
         }
-        if (bytes == NULL) {
+        if (entry == NULL) {
             o->counts.compaction_skipped++;
             return;
         }
-        if (header.kind == ENTRY_BATCH) {
-            (void)holding_add(o, h, &holding, header.data, header.length);
+        if (entry->kind == ENTRY_BATCH) {
+            (void)holding_add(o, h, &holding, entry->data, entry->length);
         }
-        free(bytes);
+        entry_release(entry);
     }
     holding_end(o, h, &holding, p->index.extract.end);
     o->counts.compaction_judged++;

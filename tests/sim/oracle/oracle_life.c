@@ -120,8 +120,11 @@ void oracle_node_started(struct oracle *o, unsigned i, struct cluster *cluster)
     o->counts.node_starts++;
     for (uint32_t s = 0; s < shards_count(shards); s++) {
         const struct wal_recovery *recovery = shard_recovery(shards_at(shards, s));
+        struct wal_stats stats;
+        wal_stats(shard_wal(shards_at(shards, s)), &stats);
         o->counts.torn_tails += recovery->torn_bytes > 0;
         o->counts.starts_by_index += recovery->by_index;
+        o->counts.packs_recovered += stats.packs;
         o->counts.stale_records += recovery->stale_records;
         o->counts.recovered += recovery->entries;
         if ((recovery->all_damaged || recovery->groups_damaged > 0) && !o->rotten[i]) {
@@ -267,6 +270,9 @@ void oracle_node_ended(struct oracle *o, unsigned i, struct cluster *cluster)
         o->counts.files_recycled += wal.files_recycled;
         o->counts.coalesced_bytes += wal.bytes_coalesced;
         o->counts.carried_bytes += wal.bytes_carried;
+        o->counts.packed_bytes += wal.bytes_packed;
+        o->counts.saved_bytes += wal.bytes_saved;
+        o->counts.decoded_bytes += wal.decoded_bytes;
         o->counts.disk_reads += wal.cache_misses;
         o->counts.duplicates += shard->stats.duplicates;
         o->counts.once_reads += shard->stats.once_reads;

@@ -15,11 +15,13 @@
 #include "raft/group/internal.h"
 #include "raft/wal/wal_internal.h"
 #include "tests/sim/oracle/oracle_internal.h"
+#include "tests/sim/oracle/stored_entry.h"
 #include "tests/unit/node/fixture/node_fleet.h"
 
 #define VICTIM 3
 #define BATCHES 60
 #define FILE_BYTES (128u << 10)
+#define DENSE_BYTES 3700 /* such a batch fills its block, so packing its file does not pay */
 
 struct region {
     char name[96];
@@ -35,6 +37,7 @@ static struct fleet cl;
 static uint64_t partition;
 static unsigned under_way, written; /* batches */
 static unsigned keys;               /* that records have by turns; 0: they have none */
+static enum { RANDOM, COMPRESSIBLE, DENSE } values;
 
 static struct group *replica(uint32_t id, uint64_t group)
 {
@@ -55,17 +58,21 @@ static void produced(struct shard_op *op)
 
 static void produce(struct env *env, void *data)
 {
-    static const uint8_t value[3000];
+    uint8_t value[DENSE_BYTES] = {0};
+    int32_t length = values == DENSE ? DENSE_BYTES : 3000;
     struct control *c = data;
     struct partition_produce *p = calloc(1, sizeof *p);
     unsigned key = keys > 0 ? (written + under_way) % keys : 0;
     struct record_builder b;
+    struct sim_rng rng;
     size_t size;
 
+    sim_rng_init(&rng, written + under_way);
+    sim_rng_fill(&rng, value, values == COMPRESSIBLE ? length / 4 : length);
     p->buf = buf_new(NULL, 4000);
     record_builder_init(&b, p->buf->data, 4000);
     assert_int_equal(record_builder_append(&b, keys > 0 ? &key : NULL, keys > 0 ? (int32_t)sizeof key : -1, value,
-                                           sizeof value, NULL, 0, env_wall_ms(env)),
+                                           length, NULL, 0, env_wall_ms(env)),
                      0);
     assert_int_equal(record_builder_finish(&b, &RECORD_BATCH_PLAIN, NULL, &p->data, &size), 0);
     p->size = (uint32_t)size;
@@ -77,12 +84,18 @@ static void produce(struct env *env, void *data)
     shards_submit(c->shards, partition, &p->op);
 }
 
+static void write_batch(void)
+{
+    struct fleet_node *leader = fleet_node(&cl, cluster_leader_of(cl.nodes[0].control->cluster, partition, NULL));
+
+    assert_true(sim_node_call(leader->machine, produce, leader->control));
+    fleet_run(&cl, 5);
+}
+
 static void write_batches(unsigned n)
 {
     for (unsigned i = 0; i < n; i++) {
-        struct fleet_node *leader = fleet_node(&cl, cluster_leader_of(cl.nodes[0].control->cluster, partition, NULL));
-        assert_true(sim_node_call(leader->machine, produce, leader->control));
-        fleet_run(&cl, 5);
+        write_batch();
     }
     fleet_run(&cl, 100);
 }
@@ -102,11 +115,18 @@ static void compact(struct env *env, void *data)
     partition_retention_due(p);
 }
 
-/* Its newest file has the founding of a group, votes, commands and batches. */
+static void fill_file(void)
+{
+    const struct wal *wal = replica(VICTIM, partition)->host->wal;
+
+    for (uint64_t sequence = wal->current->sequence; wal->current->sequence == sequence;) {
+        write_batch();
+    }
+}
+
+/* It has packs and closed log files. Its newest file has the founding of a group, votes, commands and batches. */
 static void build(void)
 {
-    uint64_t sequence;
-
     fleet_init(&cl, 14, 3);
     cl.log_file_bytes = FILE_BYTES;
     cl.log_tuning = (struct wal_tuning){.scrub_ms = 2000, .small_pages = true};
@@ -117,16 +137,22 @@ static void build(void)
     assert_true(fleet_run_until(&cl, fleet_settled, NULL, 20000));
     create("t");
     partition = metadata_fsm_topic_named(cl.nodes[0].control->metadata, "t")->partitions[0].group;
+    written = 0;
+    values = COMPRESSIBLE;
     write_batches(BATCHES);
+    values = RANDOM;
     fleet_run(&cl, 1500);
     for (uint32_t i = 0; i < 3; i++) {
         assert_true(sim_node_call(cl.nodes[i].machine, compact, cl.nodes[i].control));
     }
     fleet_run(&cl, 500);
-    sequence = replica(VICTIM, partition)->host->wal->current->sequence;
-    while (replica(VICTIM, partition)->host->wal->current->sequence == sequence) {
-        write_batches(1);
+    fill_file();
+    values = DENSE;
+    const struct group_host *host = replica(VICTIM, partition)->host;
+    for (uint64_t n = host->stats.snapshots + 3; host->stats.snapshots < n;) { /* the first is then dropped */
+        fill_file();
     }
+    values = RANDOM;
     create("young");
     write_batches(2);
 }
@@ -147,17 +173,36 @@ static void add(const char *path, const char *kind, const char *part, uint64_t b
     n_regions += size > 0;
 }
 
-/* Rot in a snapshot that was dropped does no harm. */
-static const char *snapshot_kind(const struct wal_disk_record *r, const uint8_t *body)
+/* Of the record with entry @index, if that is not 0. Rot in a snapshot that was dropped does no harm. */
+static const char *owner_of(const struct wal_disk_record *r, uint64_t index)
 {
     const struct wal_group *log = wal_group_find(replica(VICTIM, partition)->host->wal, r->group);
-    struct entry e;
 
-    if (log == NULL || !wal_kind_has_entry(r->kind)) {
-        return "snapshots";
+    if (r->group == METADATA_GROUP) {
+        return "metadata";
     }
-    assert_int_equal(entry_decode_header(body, &e), 0);
-    return wal_group_term(log, e.index) != 0 ? "kept snapshots" : "snapshots";
+    if ((r->group & GROUP_EXTRACT_LOG) == GROUP_EXTRACT_LOG) {
+        return "extracts";
+    }
+    if ((r->group & GROUP_STATE_LOG) == 0) {
+        return "a partition";
+    }
+    return log != NULL && index != 0 && wal_group_term(log, index) != 0 ? "kept snapshots" : "snapshots";
+}
+
+static void add_run(const char *path, const uint8_t *file, uint64_t at)
+{
+    struct wal_disk_record r;
+    struct wal_disk_run run;
+    char kind[64];
+
+    memcpy(&r, file + at, sizeof r);
+    memcpy(&run, file + at + sizeof r, sizeof run);
+    snprintf(kind, sizeof kind, "%s run of %s", run.codec == WAL_CODEC_NONE ? "plain" : "compressed",
+             owner_of(&r, run.first + run.n - 1));
+    add(path, kind, "header", at, sizeof r, true);
+    add(path, kind, "table", at + sizeof r, wal_run_head_bytes(&run), true);
+    add(path, kind, "body", at + sizeof r + wal_run_head_bytes(&run), r.length - wal_run_head_bytes(&run), true);
 }
 
 static void add_records(const char *path, const char *age, const uint8_t *file, uint64_t at, uint32_t n)
@@ -166,12 +211,14 @@ static void add_records(const char *path, const char *age, const uint8_t *file, 
         struct wal_disk_record r;
         char kind[64];
         memcpy(&r, file + at, sizeof r);
-        snprintf(kind, sizeof kind, "%s record %u.%u of %s", age, r.kind,
-                 wal_kind_has_entry(r.kind) ? file[at + sizeof r + 1] : 0u,
-                 r.group == METADATA_GROUP                            ? "metadata"
-                 : (r.group & GROUP_EXTRACT_LOG) == GROUP_EXTRACT_LOG ? "extracts"
-                 : r.group & GROUP_STATE_LOG                          ? snapshot_kind(&r, file + at + sizeof r)
-                                                                      : "a partition");
+        if (r.kind == WAL_RUN) {
+            add_run(path, file, at);
+            at += wal_record_size(r.length);
+            continue;
+        }
+        struct entry e = {0};
+        assert_true(!wal_kind_has_entry(r.kind) || entry_decode_header(file + at + sizeof r, &e) == 0);
+        snprintf(kind, sizeof kind, "%s record %u.%u of %s", age, r.kind, e.kind, owner_of(&r, e.index));
         add(path, kind, "header", at, sizeof r, true);
         add(path, kind, "body", at + sizeof r, wal_kind_has_entry(r.kind) ? ENTRY_HEADER_SIZE : r.length, true);
         if (wal_kind_has_entry(r.kind)) {
@@ -183,13 +230,14 @@ static void add_records(const char *path, const char *age, const uint8_t *file, 
 
 static void add_log_file(const struct wal *wal, const struct wal_file *f)
 {
-    static uint8_t file[FILE_BYTES];
-    const char *age = f == wal->current ? "newest" : "sealed";
+    static uint8_t file[2 * FILE_BYTES];
+    const char *closed = f->is_pack ? "pack" : "sealed";
+    const char *age = f == wal->current ? "newest" : closed;
     char path[ENV_PATH_MAX];
     struct wal_disk_flush h;
 
-    wal_path(wal, "wal", f->sequence, path);
-    assert_int_equal(sim_node_file_peek(fleet_node(&cl, VICTIM)->machine, path, 0, file, sizeof file), sizeof file);
+    wal_file_path(wal, f, path);
+    assert_int_equal(sim_node_file_peek(fleet_node(&cl, VICTIM)->machine, path, 0, file, sizeof file), f->size);
     add(path, age, "header", 0, sizeof(struct wal_disk_file), true);
     add(path, age, "unused", f->end, f->size - f->end, false);
     for (uint64_t at = WAL_BLOCK_SIZE; at < f->end; at += wal_round_up(h.length, WAL_BLOCK_SIZE)) {
@@ -215,7 +263,7 @@ static void add_other_file(void *dir, const char *name)
     snprintf(path, sizeof path, "%s/%s", (const char *)dir, name);
     snprintf(kind, sizeof kind, "%.*s", (int)strcspn(name, "-"), name);
     size = sim_node_file_size(fleet_node(&cl, VICTIM)->machine, path);
-    if (strcmp(kind, "wal") != 0 && size != UINT64_MAX && size > 32) {
+    if (strcmp(kind, "wal") != 0 && strcmp(kind, "pack") != 0 && size != UINT64_MAX && size > 32) {
         add(path, kind, "head", 0, 16, false);
         add(path, kind, "middle", 16, size - 32, false);
         add(path, kind, "end", size - 16, 16, false);
@@ -262,8 +310,15 @@ static void all_kinds_are_there(void **state)
                                         "newest record 1.3 of a partition",
                                         "sealed record 1.3 of a partition",
                                         "witness:",
-                                        "1.3 of extracts",
-                                        "1.4 of extracts"};
+                                        "pack: header",
+                                        "pack flush 0" /* runs */,
+                                        "pack flush 8" /* contents */,
+                                        "pack record 14.0",
+                                        "compressed run of metadata",
+                                        "compressed run of a partition",
+                                        "plain run of a partition",
+                                        "run of kept snapshots",
+                                        "run of extracts"};
 
     for (size_t k = 0; k < sizeof kinds / sizeof kinds[0]; k++) {
         size_t i = 0;
@@ -363,6 +418,14 @@ static void rot_in_a_running_node_heals_in_place(void **state)
     rot_each(true);
 }
 
+static void flip_payload(uint32_t id, const struct wal_group *log, uint64_t index)
+{
+    struct stored_entry stored;
+
+    assert_true(stored_entry_find(&log->index, index, &stored));
+    assert_true(fleet_node_flip_bit(fleet_node(&cl, id), stored.path, (stored.payload + stored.end) / 2, 0));
+}
+
 static void cut_log(struct env *env, void *group)
 {
     group_trim(group, ((struct group *)group)->applied + 1);
@@ -386,11 +449,7 @@ static void two_replicas_leap_over_an_entry_that_the_third_has_cut_off(void **st
     write_batches(2);
     issued = metadata_fsm_issued(cl.nodes[0].control->metadata);
     for (uint32_t id = 2; id <= 3; id++) {
-        const struct wal_index *log = &replica(id, partition)->wal->index;
-        const struct wal_item *item = wal_index_at(log, index);
-        char path[ENV_PATH_MAX];
-        wal_path(log->wal, "wal", log->wal->slots[item->file]->sequence, path);
-        assert_true(fleet_node_flip_bit(fleet_node(&cl, id), path, item->position + WAL_ENTRY_OVERHEAD + 99, 0));
+        flip_payload(id, replica(id, partition)->wal, index);
     }
     for (int again = 0; again < 2; again++) {
         for (uint32_t id = 2; id <= 3; id++) {
@@ -410,15 +469,10 @@ static void two_replicas_leap_over_an_entry_that_the_third_has_cut_off(void **st
 
 static void flip_entry(uint32_t id, uint64_t group, uint64_t index)
 {
-    const struct wal_index *log = &replica(id, group)->wal->index;
-    const struct wal_item *item = wal_index_at(log, index);
-    char path[ENV_PATH_MAX];
-
     assert_true(wal_group_length(replica(id, group)->wal, index) > 8);
     assert_true(index > snapshots_newest_index(replica(id, group)));
-    wal_cache_shrink(log->wal, 0);
-    wal_path(log->wal, "wal", log->wal->slots[item->file]->sequence, path);
-    assert_true(fleet_node_flip_bit(fleet_node(&cl, id), path, item->position + WAL_ENTRY_OVERHEAD + 8, 0));
+    wal_cache_shrink(replica(id, group)->host->wal, 0);
+    flip_payload(id, replica(id, group)->wal, index);
 }
 
 /* A command of the metadata rots on all nodes, and so does a partition's last batch, or the one before it. */
@@ -742,14 +796,10 @@ static void barriers_do_not_count_as_producers(void **state)
 
 static void a_peers_extract_replaces_a_corrupt_entry_that_the_others_have_compacted(void **state)
 {
-    char path[ENV_PATH_MAX];
-
     build();
     const struct group *g = replica(VICTIM, partition);
     uint64_t id = g->replica;
     uint64_t index = g->applied;
-    struct wal_item item = *wal_index_at(&g->wal->index, index);
-    wal_path(g->host->wal, "wal", g->host->wal->slots[item.file]->sequence, path);
     partition_find(shards_at(fleet_node(&cl, VICTIM)->control->shards, 0), partition)->compaction_pause = UINT8_MAX;
     write_batches(2 * BATCHES);
     for (uint32_t i = 0; i < 3; i++) {
@@ -758,7 +808,7 @@ static void a_peers_extract_replaces_a_corrupt_entry_that_the_others_have_compac
     fleet_run(&cl, 2000);
     assert_true(replica(1, partition)->wal->index.first > index && replica(2, partition)->wal->index.first > index);
     assert_true(g->extracts.now.index < index);
-    assert_true(fleet_node_flip_bit(fleet_node(&cl, VICTIM), path, item.position + WAL_ENTRY_OVERHEAD + 99, 0));
+    flip_payload(VICTIM, g->wal, index);
     wal_cache_shrink(g->host->wal, 0);
     fleet_run(&cl, 15000);
     assert_int_equal(replica(VICTIM, partition)->replica, id);
@@ -781,8 +831,6 @@ static bool pass_has_met_corruption(struct fleet *fleet, void *data)
 /* The oracles are told of this one entry only, and a head that the pass has written still names it. */
 static void a_half_rewritten_extract_with_a_corrupt_entry_is_repaired(void **state)
 {
-    char path[ENV_PATH_MAX];
-
     build();
     struct partition *p = partition_find(shards_at(fleet_node(&cl, VICTIM)->control->shards, 0), partition);
     struct group *g = p->replica.group;
@@ -795,12 +843,13 @@ static void a_half_rewritten_extract_with_a_corrupt_entry_is_repaired(void **sta
     assert_true(sim_node_call(fleet_node(&cl, VICTIM)->machine, compact, fleet_node(&cl, VICTIM)->control));
     assert_true(fleet_run_until(&cl, is_half_rewritten, g, 60000));
 
-    assert_int_equal(wal_page_need(g->host->wal, *wal_index_page(&g->extracts.log->index, index)), 0);
-    struct wal_item item = *wal_index_at(&g->extracts.log->index, index);
-    wal_path(g->host->wal, "wal", g->host->wal->slots[item.file]->sequence, path);
-    oracle_get_replica(cl.sim->oracle, VICTIM - 1, partition)->rotted_extract = index;
+    struct seen_replica *seen = oracle_get_replica(cl.sim->oracle, VICTIM - 1, partition);
+    struct stored_entry stored;
+    assert_true(stored_entry_find(&g->extracts.log->index, index, &stored));
+    seen->rotted_first = stored.first;
+    seen->rotted_last = stored.last;
     oracle_counts(cl.sim->oracle)->entries_rotted++;
-    assert_true(sim_node_flip_bit(fleet_node(&cl, VICTIM)->machine, path, item.position + WAL_ENTRY_OVERHEAD + 99, 0));
+    assert_true(sim_node_flip_bit(fleet_node(&cl, VICTIM)->machine, stored.path, stored.payload, 0));
     wal_cache_shrink(g->host->wal, 0);
     assert_true(fleet_run_until(&cl, pass_has_met_corruption, p, 5000));
     assert_true(is_half_rewritten(&cl, g));
@@ -835,10 +884,6 @@ static void a_replica_that_cannot_cut_off_a_corrupt_entry_is_replaced(void **sta
     g->ops = &without_snapshots;
     write_batches(1);
     uint64_t index = g->applied;
-    struct wal_item item = *wal_index_at(&g->wal->index, index);
-    char path[ENV_PATH_MAX];
-
-    wal_path(g->host->wal, "wal", g->host->wal->slots[item.file]->sequence, path);
     write_and_compact(2 * BATCHES);
     assert_true(sim_node_call(fleet_node(&cl, 2)->machine, compact, fleet_node(&cl, 2)->control));
     fleet_run(&cl, 2000);
@@ -846,7 +891,7 @@ static void a_replica_that_cannot_cut_off_a_corrupt_entry_is_replaced(void **sta
     g->ops = ops;
     assert_true(core_first(replica(1, partition)->core) > index && core_first(replica(2, partition)->core) > index);
     assert_true(core_first(g->core) <= index && g->needed > index && g->needed <= g->applied);
-    assert_true(fleet_node_flip_bit(fleet_node(&cl, VICTIM), path, item.position + WAL_ENTRY_OVERHEAD + 99, 0));
+    flip_payload(VICTIM, g->wal, index);
     wal_cache_shrink(g->host->wal, 0);
     fleet_run(&cl, 20000);
     g = replica(VICTIM, partition);

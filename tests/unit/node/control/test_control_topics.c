@@ -1029,7 +1029,7 @@ struct log_files {
 static void note_file(void *data, const char *name)
 {
     struct log_files *files = data;
-    if (strncmp(name, "wal-", 4) == 0 && files->n < 8) {
+    if ((strncmp(name, "wal-", 4) == 0 || strncmp(name, "pack-", 5) == 0) && files->n < 8) {
         snprintf(files->paths[files->n++], ENV_PATH_MAX, "/var/cairn/shard-1/%s", name);
     }
 }

@@ -229,6 +229,36 @@ static void restart(unsigned id)
 }
 
 /* False: it does not know @step. */
+static struct wal_file *newest_file_below(const struct wal *wal, uint64_t sequence)
+{
+    struct wal_file *newest = NULL;
+
+    for (uint32_t s = 0; s < wal->n_slots; s++) {
+        struct wal_file *file = wal->slots[s];
+        if (file != NULL && file != wal->current && file->sequence < sequence &&
+            (newest == NULL || file->sequence > newest->sequence)) {
+            newest = file;
+        }
+    }
+    return newest;
+}
+
+/* Flips @n bits in each of the last three closed files of /a. */
+static void corrupt_files(struct fleet_node *victim, unsigned n)
+{
+    const struct wal *wal = shard_wal(shards_at(node_cluster(victim->node)->shards, 0));
+    const struct wal_file *file = newest_file_below(wal, UINT64_MAX);
+    char path[ENV_PATH_MAX];
+
+    for (unsigned files = 0; file != NULL && files < 3; files++) {
+        wal_file_path(wal, file, path);
+        for (uint64_t i = 0; i < n; i++) {
+            (void)fleet_node_flip_bit(victim, path, (file->size / 2 + 64 * i) % file->size, 0);
+        }
+        file = newest_file_below(wal, file->sequence);
+    }
+}
+
 static bool perform_step(const char *step)
 {
     struct fleet_node *victim = &door.nodes[1];
@@ -274,15 +304,8 @@ static bool perform_step(const char *step)
         sim_node_make_dirs(victim->machine, path);
         fleet_node_rots(victim);
         door_run(&door, 10000);
-    } else if (matches("^corrupt [0-9]+$", step)) { /* bits in each of the last three closed files of /a */
-        const struct wal *wal = shard_wal(shards_at(node_cluster(victim->node)->shards, 0));
-        for (uint64_t sequence = wal->current->sequence - 1, flipped = 0; sequence > 0 && flipped < 3ULL * n;
-             sequence--) {
-            wal_path(wal, "wal", sequence, path);
-            for (uint64_t i = 0; i < n; i++) {
-                flipped += fleet_node_flip_bit(victim, path, (FILE_BYTES / 2 + 64 * i) % FILE_BYTES, 0);
-            }
-        }
+    } else if (matches("^corrupt [0-9]+$", step)) {
+        corrupt_files(victim, n);
         restart(victim->id);
     } else {
         return step[0] == '\0';

@@ -22,6 +22,7 @@
 #include "raft/group/snapshot/extract.h"
 #include "raft/wal/wal_internal.h"
 #include "tests/sim/oracle/oracle.h"
+#include "tests/sim/oracle/stored_entry.h"
 #include "tests/unit/node/fixture/queue_calls.h"
 
 #define KEYS 1000
@@ -362,12 +363,10 @@ static void corrupt_extract(unsigned id, uint64_t position)
     const struct wal_index *index = &wal_group_find(wal, raft_group | GROUP_EXTRACT_LOG)->index;
     struct wal_read read = {
         .group = raft_group | GROUP_EXTRACT_LOG, .first = p->index.parts[position].index, .n_max = 1};
-    char path[ENV_PATH_MAX];
+    struct stored_entry stored;
 
-    assert_int_equal(wal_page_need(wal, *wal_index_page(index, read.first)), 0);
-    const struct wal_item *item = wal_index_at(index, read.first);
-    wal_path(wal, "wal", wal->slots[item->file]->sequence, path);
-    assert_true(sim_node_flip_bit(d.nodes[id - 1].machine, path, item->position + 1000, 0));
+    assert_true(stored_entry_find(index, read.first, &stored));
+    assert_true(sim_node_flip_bit(d.nodes[id - 1].machine, stored.path, stored.payload + 900, 0));
     oracle_counts(d.sim->oracle)->entries_rotted++;
     group_suspect(p->replica.group, &read);
 }
