@@ -50,13 +50,15 @@ struct wal_usage wal_own_usage(const struct wal *wal)
 {
     const struct wal_account *a = &wal->account;
     uint64_t used = wal->stats.bytes_total - (wal->n_ready * wal->params.file_size_bytes) - unwritten_bytes(wal);
+    uint64_t queued = queued_bytes(wal);
+    uint64_t queued_files = wal_compresses(wal) && queued >= wal->params.file_size_bytes ? queued : 0;
 
     return (struct wal_usage){.used_bytes = used,
                               .dead_bytes = MIN(a->dead_bytes + a->leaving_bytes + a->moved_bytes, used),
                               .packable_bytes = a->packable_bytes,
-                              .reserved_bytes = queued_bytes(wal) + a->granted_bytes + a->moving_bytes,
+                              .reserved_bytes = queued + a->granted_bytes + a->moving_bytes,
                               .kept_bytes = a->kept_bytes,
-                              .moving_bytes = a->moving_bytes,
+                              .undecided_bytes = a->moving_bytes + a->unsampled_bytes + queued_files,
                               .total_bytes = wal->stats.bytes_total};
 }
 
@@ -250,7 +252,7 @@ static int decide(const struct wal *wal, enum wal_writer writer, uint64_t bytes)
     if (missing <= 0) {
         return 0;
     }
-    return missing <= (int64_t)(all.dead_bytes + all.moving_bytes) ? ERR_BUSY : ERR_NO_SPACE;
+    return missing <= (int64_t)(all.dead_bytes + all.undecided_bytes) ? ERR_BUSY : ERR_NO_SPACE;
 }
 
 bool wal_is_full(const struct wal *wal)

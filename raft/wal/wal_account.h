@@ -80,7 +80,8 @@ static inline uint64_t wal_level_bytes(const struct wal_space *space, unsigned p
 int64_t wal_room_bytes(const struct wal *wal, enum wal_writer writer);
 
 /* Whether @bytes would be granted now.
- * Errors: ERR_BUSY they fit once dead bytes are freed, and this call has asked the cleaners for that; ERR_NO_SPACE. */
+ * Errors: ERR_BUSY they fit once dead bytes are freed, or may fit once new files are packed, and this call has asked the
+ * cleaners for that; ERR_NO_SPACE. */
 int wal_room(struct wal *wal, enum wal_writer writer, uint64_t bytes) MUST_USE;
 
 /* Take bytes that were granted. The write must be queued in this turn, and has them until it is flushed. */

@@ -11,8 +11,8 @@
     X(packable_bytes)                                                                                                  \
     X(reserved_bytes)                                                                                                  \
     X(kept_bytes)                                                                                                      \
-    X(moving_bytes) /* the cleaner's part of reserved_bytes, which it gives back when its move ends */                 \
-    X(total_bytes)  /* all files, including those that are kept for reuse */
+    X(undecided_bytes) /* not dead, but may soon be: the cleaner's reservation, and data that may be packable */       \
+    X(total_bytes)     /* all files, including those that are kept for reuse */
 
 struct wal_usage {
 #define X(name) uint64_t name;

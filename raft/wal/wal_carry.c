@@ -72,6 +72,7 @@ static void read_piece(struct wal *wal, uint64_t first, uint32_t n)
     *piece = (struct wal_piece){.wal = wal,
                                 .group = g,
                                 .owner = {g->group, g->replica, g->now.incarnation},
+                                .last_index = g->index.last,
                                 .lifetime_ms = g->lifetime_ms,
                                 .plain_runs = g->plain_runs,
                                 .is_short = is_whole && bytes < WAL_RUN_SHORT_BYTES && c->choice.reason != WAL_MOVE_MERGES};
@@ -96,12 +97,13 @@ static bool read_pieces(struct wal *wal)
     struct wal_carry *c = &wal->carry;
     bool is_small = c->choice.reason == WAL_MOVE_PURGES && c->packing == nullptr && has_appends(wal);
     uint64_t bytes_max = is_small ? WAL_PURGE_STEP_BYTES : WAL_CARRY_BYTES;
+    uint32_t n_max = MUTANT(CLEANER_FLUSHES_EACH_STEP) ? 1 : WAL_CARRY_READS_MAX;
     uint64_t first;
     uint32_t n;
 
-    while (c->step_bytes < bytes_max / 2 && c->n_pieces < WAL_CARRY_READS_MAX) {
+    while (c->step_bytes < bytes_max / 2 && c->n_pieces < n_max) {
         if (!wal_walk_next(wal, &c->walk, bytes_max, &first, &n)) {
-            return c->walk.group == nullptr || MUTANT(CLEANER_FLUSHES_EACH_STEP);
+            return c->walk.group == nullptr;
         }
         read_piece(wal, first, n);
     }
@@ -265,8 +267,6 @@ static void go_on(struct wal *wal)
         wal_packing_take(c->packing);
     } else if (c->n_pieces > 0) {
         copy_pieces(wal);
-    } else if (stage == WAL_PACKING_TAKES && c->walk.group != nullptr) {
-        env_wake(wal->env);
     } else if (c->packing != nullptr && stage != WAL_PACKING_DONE && stage != WAL_PACKING_FAILED) {
         wal_packing_step(c->packing);
     } else {

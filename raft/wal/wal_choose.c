@@ -80,7 +80,11 @@ void wal_file_recount(struct wal *wal, struct wal_file *file)
     bool is_empty = file->live_entries == 0 && file->state != WAL_FILE_CURRENT;
     uint64_t dead_bytes = is_empty ? file->size : gain_of(wal, file);
     uint64_t packable_bytes = file->awaits_packing && !is_empty ? dead_bytes : 0;
+    bool awaits_sample = file->state == WAL_FILE_SEALED && !file->is_pack && !file->is_sampled && wal_compresses(wal);
+    uint64_t unsampled_bytes = awaits_sample ? file->size - dead_bytes : 0;
 
+    wal->account.unsampled_bytes += unsampled_bytes - file->unsampled_bytes;
+    file->unsampled_bytes = unsampled_bytes;
     wal->account.dead_bytes += dead_bytes - file->dead_bytes;
     wal->account.packable_bytes += packable_bytes - file->packable_bytes;
     file->dead_bytes = dead_bytes;
@@ -206,8 +210,19 @@ static struct wal_file *best_file(const struct wal *wal, const struct wal_choice
     return best;
 }
 
-/* A move reserves its bytes like any other write. But it may always begin with one file if the disk can take that: the
- * log's reserve stands ready for it. Further files share the free space with the other logs, and with new records. */
+static bool is_freeing_files(const struct wal *wal)
+{
+    for (uint32_t s = 0; s < wal->n_slots; s++) {
+        const struct wal_file *file = wal->slots[s];
+        if (file != nullptr && file->state != WAL_FILE_CURRENT && file->live_entries == 0) {
+            return true;
+        }
+    }
+    return wal->account.leaving_bytes > 0;
+}
+
+/* A move reserves its bytes like any other write. Its files share the free space with the other logs, and with new
+ * records. But the log's reserve stands ready for one file, once the last move has given it back. */
 static bool add(const struct wal *wal, struct wal_choice *choice, struct wal_file *file)
 {
     if (file == nullptr || choice->n == WAL_CARRY_FILES_MAX) {
@@ -224,6 +239,9 @@ static bool add(const struct wal *wal, struct wal_choice *choice, struct wal_fil
                  entries <= WAL_CARRY_ENTRIES_MAX;
 
     if (!target.fits || (choice->n > 0 && !joins)) {
+        return false;
+    }
+    if ((int64_t)target.bytes > room && is_freeing_files(wal)) {
         return false;
     }
     choice->files[choice->n++] = file;

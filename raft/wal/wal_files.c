@@ -108,6 +108,7 @@ void wal_file_remove(struct wal *wal, struct wal_file *file)
     wal->stats.packs -= file->is_pack;
     wal->account.dead_bytes -= file->dead_bytes;
     wal->account.packable_bytes -= file->packable_bytes;
+    wal->account.unsampled_bytes -= file->unsampled_bytes;
     wal->slot_free = file->slot < wal->slot_free ? file->slot : wal->slot_free;
     file->slot = UINT32_MAX;
 }

@@ -170,6 +170,7 @@ struct wal_file {
     uint64_t copied_bytes;  /* ... and of those that the cleaner has written */
     uint64_t dead_bytes;    /* its part of the account: wal_file_recount() */
     uint64_t packable_bytes;
+    uint64_t unsampled_bytes;
     uint64_t closed_ms;  /* or when the log was opened */
     uint64_t live_bytes;
     uint64_t live_entries;
@@ -294,8 +295,9 @@ struct wal_piece {
     struct wal *wal;
     struct wal_group *group; /* holds a reference */
     struct wal_owner owner;
+    uint64_t last_index; /* these three are the group's */
     uint64_t lifetime_ms;
-    uint32_t plain_runs; /* as in the group */
+    uint32_t plain_runs;
     bool is_short;       /* it is all that the move has of the group, and too little for a long run */
     struct entry **entries;
     struct wal_item *items; /* where they were read */
@@ -348,6 +350,7 @@ struct wal_carry {
 struct wal_account {
     uint64_t dead_bytes; /* the sums of its files */
     uint64_t packable_bytes;
+    uint64_t unsampled_bytes;    /* of closed files that may turn out to be packable */
     uint64_t leaving_bytes;      /* of the files that a worker recycles or deletes */
     uint64_t granted_bytes;      /* in this turn, and not queued yet */
     uint64_t moving_bytes;       /* that the cleaner has reserved for its packs, ... */
@@ -475,6 +478,11 @@ struct wal {
 static inline bool wal_allows_packs(const struct wal *wal)
 {
     return wal->had_packs || wal->params.budget->allows_packs;
+}
+
+static inline bool wal_compresses(const struct wal *wal)
+{
+    return wal->current->allows_packs && !wal->params.tuning.plain_runs;
 }
 
 /* wal.c */

@@ -158,7 +158,7 @@ static int encode_piece(struct wal_packing *p, struct wal_piece *piece)
     for (uint32_t i = piece->begin; i < piece->n;) {
         struct wal_run_source run = {.owner = piece->owner,
                                      .entries = piece->entries + i,
-                                     .n = wal_run_entries(piece->entries + i, piece->n - i),
+                                     .n = wal_run_entries(piece->entries + i, piece->n - i, piece->last_index),
                                      .compresses = piece->plain_runs == 0 && !p->wal->params.tuning.plain_runs};
         struct wal_pack *pack = pack_for(p, class_of(p, piece, run.entries[run.n - 1]));
         int rv = pack == nullptr ? ERR_NOMEM : wal_pack_add(p->wal, pack, &p->codec, &run);
@@ -168,7 +168,7 @@ static int encode_piece(struct wal_packing *p, struct wal_piece *piece)
         }
         if (piece->plain_runs > 0) {
             piece->plain_runs--;
-        } else if (!run.compresses && !piece->is_short) {
+        } else if (!run.compresses && p->codec.plain.size >= WAL_RUN_SHORT_BYTES) { /* a short one proves nothing */
             piece->plain_runs = WAL_RUN_TRY_EVERY - 1;
         }
         for (uint32_t end = i + run.n; i < end; i++) {
@@ -214,6 +214,7 @@ static void count_written(struct wal_packing *p)
 
     p->unlisted_bytes = bytes;
     wal->stats.bytes_total += new_bytes;
+    wal->stats.flush_bytes += new_bytes;
     wal->account.moved_bytes += new_bytes;
     wal->account.moving_bytes -= MIN(wal->account.moving_bytes, new_bytes);
     wal->carry.cost_bytes += new_bytes;

@@ -380,6 +380,7 @@ static void retire_complete(struct wal_job *base)
     struct wal *wal = base->wal;
 
     wal->account.leaving_bytes -= job->size;
+    wal->carry_due = true;
     if (job->to[0] == 0) {
         wal_set_disk_free(wal, job->disk_free);
     }

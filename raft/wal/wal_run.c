@@ -103,12 +103,26 @@ static uint64_t decoded_bytes(const struct entry *entry)
     return entry->length + DETAILS_BYTES_MAX + sizeof(struct entry);
 }
 
-uint32_t wal_run_entries(struct entry *const *entries, uint32_t n)
+/* A replica cannot start without these entries, so damage to a batch must not take them along. */
+static bool is_read_at_start(const struct entry *entry, uint64_t last_index)
+{
+    return entry->kind == ENTRY_CHANGE || entry->index == last_index ||
+            (entry->index >= ENTRY_EXTRACT_INDEX && entry->kind != ENTRY_BATCH);
+}
+
+uint32_t wal_run_entries(struct entry *const *entries, uint32_t n, uint64_t last_index)
 {
     uint64_t all_bytes = 0;
 
     for (uint32_t i = 0; i < n; i++) {
+        if (is_read_at_start(entries[i], last_index)) {
+            n = i;
+            break;
+        }
         all_bytes += decoded_bytes(entries[i]);
+    }
+    if (n == 0) {
+        return 1;
     }
     uint64_t wanted_bytes = all_bytes / howmany(all_bytes, WAL_RUN_BYTES);
     uint64_t bytes = decoded_bytes(entries[0]);

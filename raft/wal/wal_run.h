@@ -29,8 +29,9 @@ struct wal_codec {
 };
 void wal_codec_close(struct wal_codec *codec);
 
-/* How many of @n consecutive entries make the next run, so that all runs are about equally long. */
-uint32_t wal_run_entries(struct entry *const *entries, uint32_t n);
+/* How many of @n consecutive entries make the next run, so that all runs are about equally long. @last_index is that
+ * of their group. */
+uint32_t wal_run_entries(struct entry *const *entries, uint32_t n, uint64_t last_index);
 
 struct wal_run_source {
     struct wal_owner owner;

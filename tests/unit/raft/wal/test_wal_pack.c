@@ -155,6 +155,16 @@ static void nothing_is_compressed_if_that_is_switched_off(void **state)
     assert_in_range(requests_for(fx, PAYMENTS, 1, 1000), 1, 16);
 }
 
+static void a_short_run_that_does_not_shrink_stops_no_compression(void **state)
+{
+    struct fx *fx = *state;
+
+    append(fx, PAYMENTS, 1, 8);
+    append(fx, PAYMENTS, 20, 200 * KIB);
+    pack_all(fx);
+    assert_in_range(space_of(fx).used_bytes, 1, 20 * 200 * KIB * 4 / 10);
+}
+
 static void older_files_are_packed_once_that_is_allowed(void **state)
 {
     struct fx *fx = *state;
@@ -452,6 +462,23 @@ static void damage_to_a_pack_stops_no_group_and_is_repaired(void **state)
     }
 }
 
+static void the_last_entry_survives_damage_to_those_before_it(void **state)
+{
+    struct fx *fx = *state;
+    char path[ENV_PATH_MAX];
+    uint32_t n;
+
+    append(fx, PAYMENTS, 100, EVENT);
+    fx_settle(fx); /* or the start would copy the last flush */
+    pack_all(fx);
+    const struct wal_item *item = wal_index_at(&wal_group_find(fx->wal, PAYMENTS)->index, 99);
+
+    wal_file_path(fx->wal, fx->wal->slots[item->file], path);
+    fx_flip(fx, path, item->position + 2000);
+    assert_int_equal(fx_read(fx, PAYMENTS, 99, 1, EVENT, &n), ERR_CORRUPT);
+    assert_int_equal(fx_read(fx, PAYMENTS, 100, 1, EVENT, &n), 0);
+}
+
 static void rewrite_first(struct fx *fx, void *arg)
 {
     struct entry *entry = fx_entry(fx, PAYMENTS, 1, 1, EVENT);
@@ -577,6 +604,27 @@ static void a_log_takes_three_times_its_limit_of_text(void **state)
     assert_in_range(fill(fx, PAYMENTS), 28 * MIB, 40 * MIB);
 }
 
+static void a_burst_waits_until_it_is_known_whether_it_shrinks(void **state)
+{
+    enum { WRITES = 20 };
+    struct fx *fx = *state;
+    struct fx_write *writes[WRITES];
+
+    fx->params.size_max_bytes = fx->params.reserve_bytes + (10 * MIB);
+    fx_reopen(fx);
+    for (uint64_t i = 0; i < WRITES; i++) {
+        writes[i] = fx_append_start(fx, PAYMENTS, 1 + (10 * i), 10, 1, 50 * KIB);
+    }
+    while (wal_room(fx->wal, WAL_FOR_RECORDS, MIB) != 0) {
+        assert_int_equal(wal_room(fx->wal, WAL_FOR_RECORDS, MIB), ERR_BUSY);
+        assert_true(sim_world_step(fx->world));
+    }
+    for (uint64_t i = 0; i < WRITES; i++) {
+        assert_true(fx_wait(fx, writes[i]));
+        fx_write_free(writes[i]);
+    }
+}
+
 /* I8 */
 static void data_that_stops_shrinking_is_refused_cleanly(void **state)
 {
@@ -643,10 +691,10 @@ static void a_full_log_is_not_sorted(void **state)
 {
     struct fx *fx = *state;
 
-    fx->params.file_size_bytes = 2 * MIB;
+    fx->params.file_size_bytes = 8 * MIB;
     fx->params.tuning.sort_after_ms = 0;
     fx_reopen(fx);
-    append_events(fx, 200, BUSY, 47 * KIB - EVENT + 500);
+    append_events(fx, 70, BUSY, 127 * KIB);
     fx_settle(fx);
     fx->params.tuning.sort_after_ms = 60000;
     fx->params.size_max_bytes = fx->params.reserve_bytes + (space_of(fx).used_bytes / 2);
@@ -715,6 +763,7 @@ int main(void)
         TEST(small_batches_take_a_third_of_their_size),
         TEST(large_batches_that_do_not_shrink_stay_where_they_are),
         TEST(nothing_is_compressed_if_that_is_switched_off),
+        TEST(a_short_run_that_does_not_shrink_stops_no_compression),
         TEST(older_files_are_packed_once_that_is_allowed),
         TEST(an_idle_log_packs_its_current_file),
         TEST(entries_that_die_together_share_a_pack),
@@ -727,10 +776,12 @@ int main(void)
         TEST(power_may_fail_at_any_step_of_a_move),
         TEST(the_loss_of_a_new_pack_is_noticed),
         TEST(damage_to_a_pack_stops_no_group_and_is_repaired),
+        TEST(the_last_entry_survives_damage_to_those_before_it),
         TEST(a_repair_waits_for_the_move_of_its_entry),
         TEST(a_purge_encodes_a_partly_dead_run_again),
         TEST(a_purge_finds_entries_that_died_while_their_pack_was_written),
         TEST(a_log_takes_three_times_its_limit_of_text),
+        TEST(a_burst_waits_until_it_is_known_whether_it_shrinks),
         TEST(data_that_stops_shrinking_is_refused_cleanly),
         TEST(a_log_that_was_full_before_packing_began_gets_room),
         TEST(a_pack_that_the_disk_cannot_take_is_given_up),

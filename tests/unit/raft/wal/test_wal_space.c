@@ -706,11 +706,11 @@ static void a_small_log_is_cleaned_when_another_one_has_nearly_filled_the_direct
     uint64_t own_bytes = space.own_bytes;
     assert_true(space.own_dead_bytes > own_bytes / 3); /* half of each file is live, so cleaning can wait */
 
-    uint64_t other_bytes = (space.limit_bytes / 100 * 99) - own_bytes;
+    uint64_t other_bytes = space.limit_bytes - own_bytes;
     budget.used_bytes += other_bytes;
     fx_settle(&fx);
     wal_space(fx.wal, &space);
-    assert_true(space.own_bytes < own_bytes / 4 * 3);
+    assert_true(space.own_bytes < own_bytes / 5 * 4); /* until as much is free as is dead */
     fx_assert_log(&fx, 1, 1, 200);
     fx_free(&fx);
 }
