@@ -17,7 +17,7 @@ set(crash_images Python3::Interpreter -B ${CMAKE_CURRENT_SOURCE_DIR}/crash_image
 # Each scenario has one of the four combinations. The campaign tries the others.
 foreach(sample "produce;ext4;true" "transactions;xfs;true" "compaction;ext4;false" "segments;xfs;true" "queue;xfs;false"
                "disks;ext4;true" "add_disk;xfs;true" "erasure;ext4;false" "upgrade;xfs;false"
-               "control;ext4;true" "control;xfs;false")
+               "packing;ext4;true" "control;ext4;true" "control;xfs;false")
     list(POP_FRONT sample scenario file_system direct)
     set(name images_${scenario}_${file_system}_direct_${direct})
     machines_test(${name} ${crash_images} --scenario ${scenario} --file-system ${file_system} --direct ${direct} --images 16)

@@ -40,6 +40,10 @@ def create_on_both_disks(node, topic, partitions):
         node.guest.sh(f"head -qc 1000000 {folder}/shard-*/wal-* | strings | grep -q key-of-{topic}")
 
 
+def metric(node, name):
+    return int(node.guest.sh(f"wget -qO- {HOST}:7402/metrics | grep ^{name}").split()[1])
+
+
 def produce(node):
     with node.operation("first start"):
         node.start()
@@ -53,11 +57,26 @@ def produce(node):
             node.load("bulk", 1, 500000)
             node.load("kept", 1, 500)
         delete_records(node, "bulk")
-        metric = node.guest.sh(f"wget -qO- {HOST}:7402/metrics | grep ^cairn_log_files_recycled_total")
-        return int(metric.split()[1]) >= 3  # One may have been a spare file, and the last one is not in use yet.
+        # One may have been a spare file, and the last one is not in use yet.
+        return metric(node, "cairn_log_files_recycled_total") >= 3
 
     with node.operation("recycling"):
         check(any(has_recycled() for _ in range(50)), "no files are recycled")
+
+
+def packing(node):
+    """The values are hexadecimal, so they shrink to half. The cuts come while little but packs is written."""
+    node.start(["--log.sort.after.ms=1000"])
+    node.create("kept", 3)
+    node.create("bulk", 1, "-c retention.ms=600000")
+    for turn in range(3):
+        packed = metric(node, "cairn_log_saved_bytes_total")
+        node.load("bulk", 4, 200000)
+        with node.operation(f"packing {turn}"):
+            node.load("kept", 15)
+            wait_until("a pack", lambda n=packed: metric(node, "cairn_log_saved_bytes_total") > n, LIMIT_S, 0.2)
+            delete_records(node, "bulk")
+    recover(node, "kept")
 
 
 def transactional(name):
@@ -290,6 +309,7 @@ def control(node):
 
 SCENARIOS = {  # name: (disks, workload, checker)
     "produce": (1, produce, Image.check_records),
+    "packing": (1, packing, Image.check_records),
     "transactions": (2, transactions, check_transactions),
     "compaction": (1, compaction, check_compaction),
     "segments": (1, segments, check_compaction),
