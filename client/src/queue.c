@@ -134,7 +134,7 @@ static bool has_started(const Cairn__Native__DescribeQueuesResponse *rules, cons
     return false;
 }
 
-/* Kafka's defaults skip the waiting records, deliver aborted ones, and drop a record after five quick failures. */
+/* By default, a group gets aborted records. With nodes of 0.8.0, it also skips the waiting ones and drops failed ones. */
 static bool is_prepared(const struct engine_queue *engine, const Cairn__Native__DescribeQueuesResponse *rules)
 {
     size_t length = strlen(engine->group);

@@ -63,8 +63,8 @@ struct cairn_job {
  *                            and then prefetches about as many as the program takes in a second.
  *     max_hold_ms   300000   So long it renews the lock of a record. Then another member gets the record, and
  *                            this queue fetches nothing until the job has ended.
- *     unprepared_group  refuse  allow: open it although Kafka's defaults apply, which skip the waiting records,
- *                            deliver aborted ones, and drop a record after five failures.
+ *     unprepared_group  refuse  allow: open it although nobody has chosen where it starts, and what happens to
+ *                            aborted and failed records.
  * Errors: CAIRN_ERR_CONFIG (also: the group is not prepared), CAIRN_ERR_INVALID, CAIRN_ERR_TIMEOUT (no node has
  * answered within request_timeout_ms), CAIRN_ERR_VERSION, CAIRN_ERR_GROUP_FORBIDDEN, CAIRN_ERR_NOMEM. */
 CAIRN_API int cairn_queue_open(struct cairn_client *client, const char *group, const char *const *topics, size_t count,
