@@ -57,8 +57,8 @@ int __wrap_wal_reserve(struct wal *wal, enum wal_writer writer, uint64_t bytes)
 
 /* ---- writers ----------------------------------------------------------------------------------------------------- */
 
-/* The live entries with a sixteenth of slack, the headers of their files, and the files that take new writes. It does
- * not use the account's dead bytes, because a wrong figure there is one way to make writers wait for ever. */
+/* The live entries with a sixteenth of slack, the headers and ends of their files, and the files that take new writes.
+ * It does not use the account's dead bytes, because a wrong figure there is one way to make writers wait for ever. */
 static uint64_t needed_bytes(const struct wal *wal)
 {
     uint64_t bytes = SLACK_FILES * wal_file_size_due(wal);
@@ -66,8 +66,9 @@ static uint64_t needed_bytes(const struct wal *wal)
     for (uint32_t s = 0; s < wal->n_slots; s++) {
         const struct wal_file *file = wal->slots[s];
         if (file != NULL && file->live_entries > 0) {
-            uint64_t head_bytes = file->is_pack ? WAL_PACK_FIXED_BYTES : wal_file_head_bytes(wal);
-            bytes += MIN(file->size, (file->live_bytes + head_bytes + WAL_BLOCK_SIZE) * 16 / 15);
+            uint64_t fixed_bytes =
+                file->is_pack ? WAL_PACK_FIXED_BYTES : file->size - wal_usable_bytes(wal, file->size);
+            bytes += MIN(file->size, (file->live_bytes + fixed_bytes + WAL_BLOCK_SIZE) * 16 / 15);
         }
     }
     return bytes;

@@ -148,10 +148,8 @@ static void build(void)
     fleet_run(&cl, 500);
     fill_file();
     values = DENSE;
-    const struct group_host *host = replica(VICTIM, partition)->host;
-    for (uint64_t n = host->stats.snapshots + 3; host->stats.snapshots < n;) { /* the first is then dropped */
-        fill_file();
-    }
+    fill_file();
+    fill_file();
     values = RANDOM;
     create("young");
     write_batches(2);
@@ -299,7 +297,7 @@ static void all_kinds_are_there(void **state)
                                         "index:",
                                         "pages:",
                                         "ready:",
-                                        "of snapshots: payload",
+                                        "run of snapshots" /* that were dropped */,
                                         "of kept snapshots: payload",
                                         "newest flush 5" /* checkpoint */,
                                         "newest flush 1" /* its copy */,

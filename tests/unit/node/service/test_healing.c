@@ -50,7 +50,7 @@ static bool has_healed_what_fits(void)
 
 static void heal_what_fits(void)
 {
-    begin(4, 75);
+    begin(4, 74);
     lose_node(LOST);
     WRITE_UNTIL(has_healed_what_fits())
     assert_in_range(replicas_on(LOST), 1, REPLICAS_OF_NODE - 3);
@@ -90,9 +90,9 @@ static bool exceeds_limit(void *unused)
 /* The replicas that it has lost are dead bytes among the others, and its cleaner reads slowly. */
 static void copies_to_a_node_that_has_returned_wait_for_its_cleaner(void **state)
 {
-    begin(4, 75);
+    begin(4, 72);
     lose_node(LOST);
-    WRITE_UNTIL(healing_lacks_room() && !any_moves())
+    WRITE_UNTIL(has_healed_what_fits())
     door_start(&d, LOST);
     sim_node_disk_knobs(d.nodes[LOST - 1].machine)->call_ns = 40 * SIM_MS;
     for (unsigned waited_s = 0; fullest_percent() > 82 || !is_fully_replicated(); waited_s++) {
@@ -444,6 +444,12 @@ static void an_erasure_without_room_is_reported_although_the_cleaner_is_busy(voi
     assert_true(has_finding("erasure_blocked", "no room", ""));
 }
 
+/* The account promises them, as if another log had them, but no cleaner frees them. Negative: takes that back. */
+static void add_dead_bytes_that_stay(struct shard *shard, int64_t bytes)
+{
+    atomic_fetch_add(&log_space_budget(shard)->dead_bytes, (uint64_t)bytes);
+}
+
 /* As if producers took whatever the cleaner frees. It runs after each event, as a condition that never holds. */
 static bool keep_below_97_percent(void *shard)
 {
@@ -472,12 +478,14 @@ static void a_pass_that_runs_out_of_room_ends_and_is_reported(void **state)
     struct shard *shard = shard_of_node(1, 0);
     erase_key("7");
     assert_true(door_until(&d, runs_pass, shard, LIMIT_MS));
+    add_dead_bytes_that_stay(shard, 4 * MIB);
     assert_false(door_until(&d, keep_below_97_percent, shard, 150000));
     assert_false(runs_pass(shard));
     assert_int_equal(shard->stats.compactions_failed, 1);
     assert_true(has_finding("erasure_blocked", "no room", ""));
 
     atomic_store(&log_space_budget(shard)->max_bytes, d.log_max_bytes);
+    add_dead_bytes_that_stay(shard, -(int64_t)(4 * MIB));
     IDLE_UNTIL(metadata_fsm_erasure(metadata())->results[0]->disks_ms != 0)
 }
 
@@ -546,7 +554,10 @@ static void a_round_ends_without_a_topic_for_which_busy_cleaners_gain_no_room(vo
     d.snapshots.segment_bytes = 4 * MIB;
     start_nodes(3);
     create_loaded_topic(6);
-    fill_to(80);
+    fill_to(85);
+    for (unsigned id = 1; id <= d.n; id++) {
+        add_dead_bytes_that_stay(shard_of_node(id, 0), 2 * MIB);
+    }
     set_topic_config("t", "retention.bytes", "-1");
     assert_int_equal(door_create_topic(&d, "brief", 1, 3, &brief), 0);
     set_topic_config("brief", "retention.bytes", "100000");
