@@ -146,7 +146,7 @@ static void check_budgets(void)
 static void check_reported_directory(const Cairn__Native__ClusterStatusResponse *status, uint32_t dir)
 {
     uint64_t limit_bytes = 0;
-    uint64_t full_logs = 0; /* each reports a limit below its size, which may take a byte from the sum */
+    uint64_t full_logs = 0; /* each reports a limit below its size, and is full if the next batch does not fit */
     uint64_t least_percent = UINT64_MAX;
     uint64_t most_percent = 0;
 
@@ -164,7 +164,8 @@ static void check_reported_directory(const Cairn__Native__ClusterStatusResponse 
         return;
     }
     uint64_t expected_bytes = budget_bytes(dir) - logs_in(dir) * RESERVE_BYTES;
-    DEMAND(limit_bytes <= expected_bytes && limit_bytes + full_logs >= expected_bytes,
+    uint64_t missing_bytes = full_logs > 0 ? expected_bytes / 100 * WAL_LEVEL_MARGIN : 0;
+    DEMAND(limit_bytes <= expected_bytes && limit_bytes + missing_bytes >= expected_bytes,
            "the limits of directory %u add up to %" PRIu64 " bytes", dir, limit_bytes);
     DEMAND(most_percent <= least_percent + 1, "the logs of directory %u are from %" PRIu64 " to %" PRIu64 " %% full",
            dir, least_percent, most_percent);
