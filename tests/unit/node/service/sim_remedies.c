@@ -48,7 +48,7 @@ static const struct scene {
     {"all_logs_are_full", "log_full", "move t/0 to /b; move t/1 to /b; limit 24; fill until log_full; write 2", {0}},
     {"auto_limit", "log_full", "leave 16 in /a; limit 0; fill until log_full", {0}},
     {"disk_is_full", "log_full disk_full", "leave 12 in /a; fill until log_full", {0}},
-    {"others_fill_disk", "disk_filling", "write 4; leave 3 in /a", {0}},
+    {"others_fill_disk", "disk_filling", "write 8; leave 3 in /a", {0}},
     {"target_is_down", "move_stalled", "leave node 2; stop node 2; move to 1,2,3", {0}},
     {"target_is_full", "move_stalled", "leave node 2; write 2; fill /a; fill /b; move to 1,2,3", {"; only if.*", ""}},
     {"copy_does_not_fit",
