@@ -280,6 +280,8 @@ def rot_everywhere(env):
                 wait_until("the damaged file is gone", lambda: not list(places(node, "falue-")), LIMIT_S, 0.1)
             cairn.expect("t", *values)
         repair(1, *zip(nodes, values))  # while they are down
+        cluster.create_topic("filler", 1)
+        cairn.write("filler", *["x" * 10000] * 500)  # an idle log closes a file that has so much, and packs it
         for node in nodes:  # while they run, and nobody reads. All records now share one run of a pack
             wait_until("it is packed", lambda: any("pack-" in path for path, _ in places(node, "value-3")), LIMIT_S, 0.1)
             repair(2, (node, "value-3"))
