@@ -6,8 +6,9 @@ decoded, wherever it begins, and as far as it is intact."""
 import contextlib
 import re
 import zlib
-from compression import zstd
 from pathlib import Path
+
+from compression import zstd
 
 DECODERS = {b"\x28\xb5\x2f\xfd": zstd.ZstdDecompressor, b"\x1f\x8b\x08": lambda: zlib.decompressobj(31)}
 PIECE_BYTES = 512  # A call that fails returns none of its output, so a decoder gets one sector at a time.

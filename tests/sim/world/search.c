@@ -22,8 +22,9 @@ static ZSTD_outBuffer decode_frame(const uint8_t *frame, size_t size)
     size_t wanted = ZSTD_initDStream(decoder);
     while (wanted != 0 && !ZSTD_isError(wanted) && in.pos < size) {
         out.size = out.pos + ZSTD_DStreamOutSize();
-        out.dst = realloc(out.dst, out.size);
-        assert(out.dst != NULL);
+        void *larger = realloc(out.dst, out.size);
+        assert(larger != NULL);
+        out.dst = larger;
         /* It asks for a block together with the next block's header, whose three bytes may be the damaged ones. */
         in.size = MIN(size, in.pos + (wanted > 3 ? wanted - 3 : wanted));
         wanted = ZSTD_decompressStream(decoder, &out, &in);
