@@ -3,6 +3,7 @@
 #include "client/cli/cluster/missing_acls.h"
 #include "client/cli/cluster/survey.h"
 #include "client/cli/commands/commands.h"
+#include "client/cli/commands/upgrade_changes.h"
 #include "client/cli/output/json.h"
 
 struct upgrade_args {
@@ -20,10 +21,10 @@ static const struct arg upgrade_table[] = {
     {0},
 };
 
-static json_t *versions_json(uint32_t version, uint32_t possible)
+static json_t *versions_json(uint32_t version, uint32_t possible, json_t *changes)
 {
-    return json_pack("{s:I, s:I}", "cluster_version", (json_int_t)version, "cluster_version_possible",
-                     (json_int_t)possible);
+    return json_pack("{s:I, s:I, s:O}", "cluster_version", (json_int_t)version, "cluster_version_possible",
+                     (json_int_t)possible, "changes", changes);
 }
 
 static void print_versions(uint32_t version, uint32_t possible)
@@ -96,6 +97,7 @@ static int finalize(struct cli *cli, const struct upgrade_args *args)
 
     cairn_upgrade_preview_free(preview);
     cli_answered(cli);
+    json_auto_t *changes = upgrade_changes_list(cli, version, possible);
     if (!args->dry_run && version < possible) {
         int rv =
             cli_confirm_if_wanted(cli, args->yes, "Give up downgrading, and finalize the upgrade of", cli->cluster);
@@ -109,7 +111,7 @@ static int finalize(struct cli *cli, const struct upgrade_args *args)
         possible = version;
     }
     if (cli->json) {
-        json_t *out = versions_json(version, possible);
+        json_t *out = versions_json(version, possible, changes);
 
         json_object_set_new(out, "topics", json_array()); /* that would lose records */
         json_print(out);
@@ -144,8 +146,9 @@ static int run_upgrade(struct cli *cli, const struct command *command, int argc,
         cairn_cluster_status_free(status);
         return EXIT_FAILED;
     }
+    json_auto_t *changes = upgrade_changes_list(cli, status->cluster_version, status->cluster_version_possible);
     if (cli->json) {
-        json_print(versions_json(status->cluster_version, status->cluster_version_possible));
+        json_print(versions_json(status->cluster_version, status->cluster_version_possible, changes));
     } else if (report_older_nodes(cli, &error) > 0) {
         printf("The cluster uses version %u. An upgrade is in progress.\n", status->cluster_version);
     } else {
@@ -162,7 +165,8 @@ const struct command command_cluster_upgrade = {
                 "  cairn cluster upgrade --finalize --dry-run\n"
                 "  cairn cluster upgrade --finalize\n",
     .notes = "To upgrade a cluster, install the new release and restart the nodes one at a time. When all of them work "
-             "well, finalize the upgrade. Until then each node can be downgraded.",
+             "well, finalize the upgrade. Until then each node can be downgraded. Once all nodes are upgraded, the "
+             "command lists what changes for this cluster's topics, groups and users, and how to keep it as it was.",
     .args = upgrade_table,
     .run = run_upgrade,
 };

@@ -66,6 +66,18 @@ static void call_cancelled(struct task *t)
 
 /* ---- the status, with which every call ends ---- */
 
+/* A dry run of the status tells "cairn cluster upgrade" whether finalizing will begin the deadline for purged topics.
+ */
+static void report_purged_topics(const struct service *s, Cairn__Native__EraseResponse *status,
+                                 Cairn__Native__ErasureItem **item)
+{
+    (*item)->kind = (char *)(uintptr_t)"purged";
+    (*item)->text = (char *)(uintptr_t)"topics have been purged";
+    status->copies = item;
+    status->n_copies = metadata_fsm_deleted_topics(service_metadata(s)) > 0;
+    status->copies_omitted = 0;
+}
+
 static void leader_responded(struct task *t, struct peer_response *r)
 {
     const ErasurePeerResponse *response = r->message;
@@ -74,6 +86,8 @@ static void leader_responded(struct task *t, struct peer_response *r)
     Cairn__Native__EraseResponse status = is_current ? *response->status : service_erase_status(t->service);
     Cairn__Native__ErasureItem no_leader = CAIRN__NATIVE__ERASURE_ITEM__INIT;
     Cairn__Native__ErasureItem *holds[] = {&no_leader};
+    Cairn__Native__ErasureItem purged = CAIRN__NATIVE__ERASURE_ITEM__INIT;
+    Cairn__Native__ErasureItem *copies[] = {&purged};
     char *names[ERASURE_HELD_MAX];
     ErasureResult *list[ERASE_LISTED_MAX];
 
@@ -100,6 +114,8 @@ static void leader_responded(struct task *t, struct peer_response *r)
             return;
         }
         status.copies_omitted = c->copies.omitted;
+    } else if (c->call->request->dry_run && c->call->request->key_count == 0) {
+        report_purged_topics(t->service, &status, copies);
     }
     end_call(t, 0, "", &status);
 }
