@@ -72,8 +72,8 @@ static void check_directory(const struct config *c, const struct identity *id, c
     if (!limits->is_auto && log_limits_bytes(limits, first) > equal_bytes) {
         (void)fprintf(out,
                       "cairnd: warning: divided by shards, log.max.bytes does not fit on every disk, so %s gets "
-                      "%" PRIu64 " MiB instead of %" PRIu64 " MiB. With auto, each directory gets 80 %% of its disk\n",
-                      identity_log_dir(id, first), max_bytes / MIB, logs * equal_bytes / MIB);
+                      "%" PRIu64 " MiB instead of %" PRIu64 " MiB. With auto, each directory gets %d %% of its disk\n",
+                      identity_log_dir(id, first), max_bytes / MIB, logs * equal_bytes / MIB, LOG_AUTO_PERCENT);
     } else if (!limits->is_auto && logs * id->n_wals < former_logs * id->shards) {
         (void)fprintf(out,
                       "cairnd: warning: with %u shards instead of %u, %s gets a smaller part of log.max.bytes: %" PRIu64

@@ -137,12 +137,12 @@ data:
     }
     
     # log.max.bytes is divided among the disks by their numbers of shards. So a new disk gets as many shards as the others
-    # have, and no disk gets more than 80% of the smallest.
+    # have, and no disk gets more than 95% of the smallest.
     print_disks() {
         local disks=${DISKS-1} dirs=() smallest bytes dir n logs shards=0 most=0 fewest=16
         smallest=$(disk_bytes '')
         if [ "$disks" -eq 1 ]; then
-            echo "log.max.bytes = $((smallest * 4 / 5))"
+            echo "log.max.bytes = $((smallest * 95 / 100))"
             return
         fi
         dirs=(/var/lib/cairn/log)
@@ -165,9 +165,9 @@ data:
             export CAIRND_SHARDS=$shards
         fi
         if [ $((most * disks)) -gt "$shards" ]; then
-            echo "log.max.bytes = $((smallest * shards * 4 / (5 * most)))"
+            echo "log.max.bytes = $((smallest * shards * 95 / (100 * most)))"
         else
-            echo "log.max.bytes = $((smallest * disks * 4 / 5))"
+            echo "log.max.bytes = $((smallest * disks * 95 / 100))"
         fi
         (IFS=, && echo "log.dirs = ${dirs[*]}")
     }

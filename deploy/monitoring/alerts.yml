@@ -219,7 +219,7 @@ groups:
           description: "Self-healing would lack {{ $value | humanize }}B. To see for which nodes: cairn cluster what-if"
           runbook_url: "{{ $externalLabels.cairn }}/docs/findings/no_room_for_node_loss"
       - alert: CairnLogFilling
-        expr: cairn_log_bytes / cairn_log_limit_bytes > 0.8 or cairn_log_full_in_seconds < 3 * 86400
+        expr: (cairn_log_bytes - cairn_log_dead_bytes) / cairn_log_limit_bytes > 0.8 or cairn_log_full_in_seconds < 3 * 86400
         for: 15m
         labels: {severity: warning}
         annotations:

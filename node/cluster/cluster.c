@@ -361,6 +361,7 @@ static int open_shards(struct cluster *c, const struct cluster_params *params, c
     };
 
     c->log_limits = (struct log_limits){.max_bytes = params->log_max_bytes,
+                                        .compresses = !params->log_tuning.plain_runs,
                                         .reserve_bytes = params->log_reserve_bytes,
                                         .is_auto = params->log_max_is_auto};
     log_limits_measure(&c->log_limits, &c->id);

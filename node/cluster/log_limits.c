@@ -27,7 +27,7 @@ static bool is_first_in_directory(const struct log_limits *l, uint32_t shard)
     return shard == 0 || l->logs[shard].disk == shard + 1;
 }
 
-/* An equal part of 80 % of the file system for each directory on it, and of that for each log. */
+/* An equal part of LOG_AUTO_PERCENT of the file system for each directory on it, and of that for each log. */
 static uint64_t auto_bytes(const struct log_limits *l, uint32_t shard)
 {
     uint32_t dirs = 0;
@@ -37,7 +37,7 @@ static uint64_t auto_bytes(const struct log_limits *l, uint32_t shard)
         dirs += l->logs[i].fs.id == l->logs[shard].fs.id && is_first_in_directory(l, i);
         logs += l->logs[i].disk == l->logs[shard].disk;
     }
-    uint64_t bytes = l->logs[shard].fs.size_bytes / 5 * 4 / MAX(dirs, 1) / MIB * MIB;
+    uint64_t bytes = l->logs[shard].fs.size_bytes * LOG_AUTO_PERCENT / 100 / MAX(dirs, 1) / MIB * MIB;
     /* Without log.dirs, the configuration has raised it to the least that log.max.bytes may be. */
     return MAX(bytes, l->logs[shard].disk == 0 ? l->max_bytes : 0) / MAX(logs, 1);
 }
@@ -90,8 +90,8 @@ static void update_directory(struct cluster *c, uint32_t first)
     uint64_t old_bytes = budget->max_bytes;
     uint64_t used_bytes = budget->used_bytes;
     uint64_t live_bytes = used_bytes - MIN(used_bytes, budget->dead_bytes);
-    uint64_t needed_bytes = (live_bytes / WAL_LEVEL_TIER * 100) + budget->kept_bytes +
-                            (budget->n_logs * c->log_limits.reserve_bytes);
+    uint64_t needed_bytes =
+        (live_bytes / WAL_LEVEL_TIER * 100) + budget->kept_bytes + (budget->n_logs * c->log_limits.reserve_bytes);
     uint64_t bytes = MAX(budget->n_logs * log_limits_bytes(&c->log_limits, first), MIN(old_bytes, needed_bytes));
     char quoted[2 * ENV_PATH_MAX];
 
@@ -101,6 +101,11 @@ static void update_directory(struct cluster *c, uint32_t first)
                   log_quote(quoted, sizeof quoted, identity_log_dir(&c->id, first)),
                   c->log_limits.logs[first].fs.size_bytes, bytes);
     }
+}
+
+static bool allows_packs(const struct cluster *c)
+{
+    return metadata_fsm_version(cluster_metadata(c)) >= SAFE_DEFAULTS_VERSION;
 }
 
 /* A file system that shrinks needs nothing here, because its free space falls. */
@@ -113,7 +118,7 @@ void log_limits_tick(struct cluster *c)
         struct wal_budget *budget = log_space_budget(shards_at(c->shards, i));
         uint64_t bytes = budget->disk_bytes;
 
-        if (!budget->allows_packs && metadata_fsm_version(cluster_metadata(c)) >= SAFE_DEFAULTS_VERSION) {
+        if (!budget->allows_packs && allows_packs(c)) {
             budget->allows_packs = true;
         }
         if (bytes > l->logs[i].fs.size_bytes && !MUTANT(LIMIT_IGNORES_ENLARGED_DISK)) {
@@ -131,4 +136,9 @@ void log_limits_tick(struct cluster *c)
 bool cluster_log_max_is_auto(const struct cluster *c)
 {
     return c->log_limits.is_auto;
+}
+
+bool cluster_log_compresses(const struct cluster *c)
+{
+    return c->log_limits.compresses && allows_packs(c);
 }

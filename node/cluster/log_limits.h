@@ -5,12 +5,16 @@
 
 #include "node/cluster/identity.h"
 
+/* Of a file system, for log.max.bytes=auto. The rest is for its own blocks and for the node's small files. */
+#define LOG_AUTO_PERCENT 95
+
 struct cluster;
 
 struct log_limits {
     uint64_t max_bytes; /* log.max.bytes */
     uint64_t reserve_bytes;
     bool is_auto;
+    bool compresses; /* log.compression */
     uint32_t n;
     struct {
         uint32_t disk;             /* log_dirs_disk() */
@@ -27,5 +31,7 @@ uint64_t log_limits_usable_bytes(const struct log_limits *l, uint32_t shard);
 
 void log_limits_tick(struct cluster *c);
 bool cluster_log_max_is_auto(const struct cluster *c);
+/* Whether records that arrive now will be packed and compressed. */
+bool cluster_log_compresses(const struct cluster *c);
 
 #endif

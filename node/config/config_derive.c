@@ -2,6 +2,7 @@
 #include <inttypes.h>
 #include <malloc.h>
 
+#include "node/cluster/log_limits.h"
 #include "node/config/config_internal.h"
 #include "node/shard/partition/replay.h"
 
@@ -48,7 +49,7 @@ static uint64_t memory_auto(const struct config *c)
 /* From the size of the file system, not from its free space, which changes. 0: the size is unknown. */
 static uint64_t usable_bytes(const char *dir)
 {
-    return machine_file_system_bytes(dir) / 5 * 4;
+    return machine_file_system_bytes(dir) * LOG_AUTO_PERCENT / 100;
 }
 
 uint64_t config_dir_auto_bytes(const struct config *c, uint32_t i)

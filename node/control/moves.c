@@ -4,6 +4,7 @@
  * stored, so another leader can continue after any of them. */
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include "node/cluster/leaders.h"
 #include "node/control/control_internal.h"
@@ -49,6 +50,7 @@ struct members_op {
     bool taken; /* the step was taken, or is confirmed by a majority */
     bool probing; /* the step waits for @probe */
     uint64_t copy_bytes; /* to reserve for each new replica; 0: nothing */
+    uint64_t saved_bytes; /* see struct reserve_copy */
     uint64_t spare_bytes; /* that its log then keeps free for compaction */
 };
 
@@ -283,7 +285,10 @@ static void check_room(struct members_op *op, struct shard *shard, struct group 
 {
     struct replica_size size = replica_size_of(shard, op->group);
 
-    op->copy_bytes = size.bytes > 0 ? (uint64_t)size.required_bytes : 0;
+    if (size.bytes > 0 && size.plain_bytes > 0) {
+        op->copy_bytes = (uint64_t)MAX(MUTANT(COPY_RESERVES_PLAIN_SIZE) ? size.plain_bytes : size.required_bytes, 1);
+        op->saved_bytes = (uint64_t)size.plain_bytes - op->copy_bytes;
+    }
     op->spare_bytes = (uint64_t)size.spare_bytes;
     if (op->step.kind != MOVE_ADD || op->held || op->copy_bytes == 0 || MUTANT(ROOM_NOT_CHECKED)) {
         return;
@@ -419,6 +424,7 @@ static void reserve_space(struct members_op *op)
                                     .replica = r->replica,
                                     .node = r->node,
                                     .bytes = op->copy_bytes,
+                                    .saved_bytes = op->saved_bytes,
                                     .spare_bytes = op->spare_bytes,
                                     .max_percent = max_percent(op, r),
                                     .has_begun = member_of(&op->view, r) != NULL};

@@ -21,7 +21,8 @@ struct reserve_copy {
     uint64_t group;
     uint64_t replica;
     uint32_t node;
-    uint64_t bytes;       /* of the complete replica */
+    uint64_t bytes;       /* of the complete replica, as it is stored */
+    uint64_t saved_bytes; /* that arrive beyond @bytes, and take space until they are packed */
     uint64_t spare_bytes; /* that the disk must then keep free to compact it */
     uint32_t max_percent; /* how full the target's disk may become */
     bool has_begun;       /* the replica is a learner already, so the target cannot refuse */

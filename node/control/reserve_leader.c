@@ -5,7 +5,7 @@
 #include "node/control/reserve.h"
 #include "proto/native/recover.pb-c.h"
 
-#define REQUEST_BYTES_MAX 64
+#define REQUEST_BYTES_MAX 80
 
 struct reserve_request {
     struct control *control;
@@ -85,6 +85,7 @@ void reserve_request(struct control *c, const struct reserve_copy *copy)
     m.group = copy->group;
     m.replica = copy->replica;
     m.bytes = copy->bytes;
+    m.saved_bytes = copy->saved_bytes;
     m.spare_bytes = copy->spare_bytes;
     m.max_percent = copy->max_percent;
     m.has_begun = copy->has_begun;

@@ -5,11 +5,13 @@
 #include <string.h>
 #include <sys/param.h>
 
+#include "node/cluster/log_limits.h"
 #include "node/control/control_internal.h"
 #include "node/control/reserve.h"
 #include "node/shard/partition/partition_lag.h"
 #include "proto/base/copy_limit.h"
 #include "proto/base/mutant.h"
+#include "proto/base/stored_size.h"
 #include "proto/native/recover.pb-c.h"
 #include "raft/wal/wal.h"
 
@@ -19,7 +21,7 @@
 struct reservation {
     struct reserve_copy copy;
     uint32_t disk;
-    uint64_t arrived_bytes; /* at the last measurement */
+    uint64_t arrived_bytes; /* at the last measurement, by what they will take once they are packed */
     uint64_t until_ms;
     bool is_granted; /* otherwise @leader waits for the response to @request_id */
     uint32_t leader;
@@ -29,7 +31,7 @@ struct reservation {
 
 struct disk_fill {
     uint64_t limit_bytes;
-    uint64_t kept_bytes; /* by which compaction has lowered the limit */
+    uint64_t kept_bytes;     /* by which compaction has lowered the limit */
     uint64_t required_bytes; /* that are not freed when space is short */
     uint64_t reserved_bytes; /* still to arrive */
 };
@@ -82,9 +84,9 @@ static void respond(struct control *c, uint32_t leader, uint64_t id, bool grante
 
 /* ---- deciding ---------------------------------------------------------------------------------------------------- */
 
-/* This plans the live data. Each write of a copy still needs free space, and waits for the cleaner (raft/group/space.c).
- * A copy that is refused only because of reservations is tried again: they count partly copied extracts twice, and their
- * moves may be cancelled. */
+/* This plans the live data. Each write of a copy still needs free space, and waits for the cleaner
+ * (raft/group/space.c). A copy that is refused only because of reservations is tried again: they count partly copied
+ * extracts twice, and their moves may be cancelled. */
 static void decide(struct control *c, struct reservation *r, struct disk_fill *disk)
 {
     uint64_t max_bytes = copy_max_bytes(disk->limit_bytes, disk->kept_bytes, r->copy.spare_bytes, r->copy.max_percent);
@@ -138,7 +140,8 @@ static void measure_done(struct shard_op *op)
     for (uint32_t i = 0; i < m->n_sizes; i++) {
         struct reservation *r = find(c, m->sizes[i].group);
         if (r != NULL) {
-            r->arrived_bytes = (uint64_t)m->sizes[i].required_bytes;
+            r->arrived_bytes = (uint64_t)stored_part(m->sizes[i].plain_bytes, (int64_t)r->copy.bytes,
+                                                     (int64_t)(r->copy.bytes + r->copy.saved_bytes));
         }
         freeable_bytes += (uint64_t)(m->sizes[i].disk_bytes - m->sizes[i].required_bytes);
     }
@@ -202,8 +205,13 @@ static struct reservation *replace(struct control *c, const Cairn__Native__Reser
     r->copy = (struct reserve_copy){.group = m->group,
                                     .replica = m->replica,
                                     .bytes = MIN(m->bytes, COPY_BYTES_MAX),
+                                    .saved_bytes = MIN(m->saved_bytes, COPY_BYTES_MAX),
                                     .spare_bytes = m->spare_bytes,
                                     .max_percent = MIN(m->max_percent, 100)};
+    if (!cluster_log_compresses(c->cluster)) {
+        r->copy.bytes += r->copy.saved_bytes;
+        r->copy.saved_bytes = 0;
+    }
     r->disk = disk_of(c, l->shard);
     r->until_ms = env_now_ms(c->env) + RESERVE_EXPIRY_MS;
     r->is_granted = m->has_begun;

@@ -239,6 +239,12 @@ json_t *api_what_if(struct api_call *c)
 
 /* ---- activity ---- */
 
+/* A node of 0.8.0 sends none, and packs nothing. */
+static int64_t stored_bytes(const Cairn__Native__TopicActivity *t)
+{
+    return t->stored_bytes != 0 ? t->stored_bytes : t->bytes;
+}
+
 /* Both lists are sorted by name. They differ while a topic is created or deleted. */
 static void add_topics(Cairn__Native__ActivityResponse *all, const Cairn__Native__ActivityResponse *part)
 {
@@ -249,6 +255,7 @@ static void add_topics(Cairn__Native__ActivityResponse *all, const Cairn__Native
 
         if (order == 0) {
             t->measured += more->measured;
+            t->stored_bytes = stored_bytes(t) + stored_bytes(more);
             t->bytes += more->bytes;
             t->remote_bytes += more->remote_bytes;
             t->records += more->records;
@@ -270,13 +277,14 @@ static bool mark_partial(Cairn__Native__TopicActivity *t)
             return false;
         }
         t->partial->bytes = t->bytes;
+        t->partial->stored_bytes = t->stored_bytes;
         t->partial->remote_bytes = t->remote_bytes;
         t->partial->records = t->records;
         t->partial->bytes_per_s = t->bytes_per_s;
         t->partial->records_per_s = t->records_per_s;
     }
     if (t->measured != t->partitions) {
-        t->bytes = t->remote_bytes = t->records = t->bytes_per_s = t->newest_ms = -1;
+        t->bytes = t->stored_bytes = t->remote_bytes = t->records = t->bytes_per_s = t->newest_ms = -1;
         t->records_per_s = NAN;
     }
     return true;

@@ -15,6 +15,8 @@ struct size_family {
 static const struct size_family topic_families[] = {
     {"cairn_topic_bytes", "Size of the records in the topic's partitions that this node leads, without those that are only in a bucket.",
      offsetof(struct partition_size, bytes), 1},
+    {"cairn_topic_stored_bytes", "What these partitions take on this node's disks, after compression.",
+     offsetof(struct partition_size, disk_bytes), 1},
     {"cairn_topic_end_offsets",
      "Sum of the end offsets of these partitions. Its sum over all nodes grows with each record.",
      offsetof(struct partition_size, high_watermark), 1},
@@ -31,8 +33,10 @@ static const struct size_family once_families[] = {
 };
 
 static const struct size_family partition_families[] = {
-    {"cairn_partition_bytes", "Size of the partition's records, as each replica stores them.",
+    {"cairn_partition_bytes", "Size of the partition's records, as clients see them.",
      offsetof(struct partition_size, bytes), 1},
+    {"cairn_partition_stored_bytes", "What the partition takes on this node's disk, after compression.",
+     offsetof(struct partition_size, disk_bytes), 1},
     {"cairn_partition_log_start_offset", "First offset of the partition that can still be read.",
      offsetof(struct partition_size, log_start), 1},
     {"cairn_partition_end_offset", "Offset that the partition's next record gets.",

@@ -33,7 +33,7 @@ const struct metrics_row metrics_shard_rows[] = {
           "New records are refused while cairn_log_bytes is above this. Alert when it reaches 80 percent of this. The "
           "shards of a directory share its limit, which is divided here in proportion to their sizes."),
     GAUGE32(shard_stats, log_full, "log_full", "1 while record batches are refused because the log is full."),
-    GAUGE(shard_stats, log_dead_bytes, "log_dead_bytes", "Bytes in the shard log that wait for the cleaner."),
+    GAUGE(shard_stats, log_dead_bytes, "log_dead_bytes", "Bytes that the cleaner can free, divided like the limit."),
     GAUGE(shard_stats, log_full_in_s, "log_full_in_seconds",
           "Time until the log is full, if its live data grows as in the last 24 hours. Ten years if it does not grow."),
     COUNTER(shard_stats, refused_full, "log_full_refusals_total",

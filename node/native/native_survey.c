@@ -123,8 +123,9 @@ static void describe(const struct service *s, struct listed_partition *l)
         m->requests_per_s = l->part.size->traffic.requests_per_s;
         m->leading_ms = l->part.size->traffic.leading_ms;
         m->top_key_share = l->part.size->top_key_share;
-        m->disk_bytes = l->part.size->disk_bytes;
-        m->spare_bytes = l->part.size->spare_bytes;
+        m->disk_bytes = (uint64_t)l->part.size->disk_bytes;
+        m->saved_bytes = (uint64_t)l->part.size->saved_bytes;
+        m->spare_bytes = (uint64_t)l->part.size->spare_bytes;
         if (l->part.size->tier.tiered && l->part.size->bytes > l->part.size->tier.lag_bytes) {
             m->uploaded_bytes = (uint64_t)(l->part.size->bytes - l->part.size->tier.lag_bytes);
         }
@@ -281,6 +282,7 @@ static void surveyed(struct service_survey *v)
         response.token_settings = token_settings(v->service, settings);
     }
     response.stale = v->stale;
+    response.log_compresses = v->log_compresses;
     response.throttle_bytes_per_s = v->throttle_bytes_per_s;
     response.throttle_spares_repairs = v->throttle_spares_repairs;
     response.copy_unthrottled_bytes =
@@ -291,8 +293,7 @@ static void surveyed(struct service_survey *v)
         response.log_bytes += v->shards[i].stats.stats.log_bytes;
         response.log_bytes_max += v->shards[i].stats.stats.log_bytes_max;
         response.log_deleted_bytes += deleted_bytes(v->service, &v->shards[i]);
-        response.log_dead_bytes += v->shards[i].freeable_bytes;
-        response.log_fragmented_bytes += v->shards[i].stats.stats.log_dead_bytes - v->shards[i].freeable_bytes;
+        response.log_dead_bytes += v->shards[i].stats.stats.log_dead_bytes;
         if (i == 0 || v->shards[i].kept_bytes < response.log_kept_bytes) {
             response.log_kept_bytes = v->shards[i].kept_bytes;
         }

@@ -290,6 +290,7 @@ static void add_kept(const struct service *s, Cairn__Native__TopicInfo *info, co
         kept[i].tombstones_start = end->tombstones_start;
         kept[i].high_watermark = end->high_watermark;
         kept[i].bytes = end->bytes;
+        kept[i].stored_bytes = end->disk_bytes;
         kept[i].oldest_ms = end->time_ms;
         kept[i].in_sync = end->level;
         for (uint32_t k = 0; k < end->n_level; k++) { /* in an idle partition, a dead replica does not fall behind */

@@ -22,8 +22,14 @@ static uint64_t scale(uint64_t limit_bytes, uint64_t part, uint64_t whole)
 
 void shard_stats_divide_limits(struct shard_stats *const *stats, uint32_t n)
 {
+    uint64_t dead_bytes[SHARDS_MAX + 1] = {0}; /* of each directory */
+
+    for (uint32_t i = 0; i < n; i++) {
+        dead_bytes[stats[i]->log_disk] += stats[i]->log_dead_bytes;
+    }
     for (uint32_t i = 0; i < n; i++) {
         struct shard_stats *s = stats[i];
+        uint64_t dead = dead_bytes[s->log_disk];
         uint64_t before = 0;
         uint64_t all = 0;
 
@@ -34,6 +40,7 @@ void shard_stats_divide_limits(struct shard_stats *const *stats, uint32_t n)
         }
         /* As a difference, so that rounding does not change the sum. */
         uint64_t share = scale(s->log_bytes_max, before + s->log_bytes, all) - scale(s->log_bytes_max, before, all);
+        s->log_dead_bytes = scale(dead, before + s->log_bytes, all) - scale(dead, before, all);
         /* The shards were measured one after another. What each has found about itself decides whether it is full. */
         s->log_bytes_max = s->log_full ? MIN(share, MAX(s->log_bytes, 1) - 1) : MAX(share, s->log_bytes);
     }

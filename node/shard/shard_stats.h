@@ -18,12 +18,12 @@ struct shard_stats {
     uint64_t rotten_groups[SHARD_ROTTEN_NAMED]; /* the first of those that have them */
     uint64_t uncommitted_bytes;
     uint64_t log_bytes;
-    uint64_t log_bytes_max;  /* while log_bytes is above this, new records are refused: shard_stats_divide_limits() */
-    uint32_t log_disk;       /* the same for all logs of a directory */
-    bool log_max_by_disk;    /* the free space of the disk, which shards may share, sets log_bytes_max */
-    uint32_t log_full;       /* 1: it is full now */
-    uint64_t log_full_in_s;  /* at the rate of the last day; ten years: it does not grow */
-    uint64_t log_dead_bytes; /* of log_bytes: they wait for the cleaner */
+    uint64_t log_bytes_max;   /* while log_bytes is above this, new records are refused: shard_stats_divide_limits() */
+    uint32_t log_disk;        /* the same for all logs of a directory */
+    bool log_max_by_disk;     /* the free space of the disk, which shards may share, sets log_bytes_max */
+    uint32_t log_full;        /* 1: it is full now */
+    uint64_t log_full_in_s;   /* at the rate of the last day; ten years: it does not grow */
+    uint64_t log_dead_bytes;  /* of log_bytes: they wait for the cleaner */
     bool log_holds_producers; /* they have had to wait for the cleaner lately, ... */
     uint64_t cleaner_holds;   /* ... and so often in all */
     struct wal_stats wal;
@@ -57,9 +57,9 @@ struct shard_stats_op {
     struct shard_stats stats;
 };
 void shard_stats_run(struct shard *shard, struct shard_op *op);
-/* shard_stats_run() reports the limit of the whole directory. This divides it among the directory's logs in proportion
- * to their sizes, so that limits can be added up and each log is as full as its directory. Call it once, with the
- * statistics of all @n shards. */
+/* shard_stats_run() reports the limit of the whole directory. This divides it, and the dead bytes, among the
+ * directory's logs in proportion to their sizes, so that they can be added up and each log is as full as its directory.
+ * Call it once, with the statistics of all @n shards. */
 void shard_stats_divide_limits(struct shard_stats *const *stats, uint32_t n);
 
 #endif

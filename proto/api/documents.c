@@ -38,7 +38,7 @@ static Cairn__Native__NodeLog log_of(const Cairn__Native__ClusterStatusResponse 
         log.log_dead_bytes += h->log_dead_bytes;
         full_in_s = h->log_full_in_s < full_in_s ? h->log_full_in_s : full_in_s;
         if (h->log_bytes_max > 0) {
-            uint32_t percent = (uint32_t)(h->log_bytes * 100 / h->log_bytes_max);
+            uint32_t percent = (uint32_t)((h->log_bytes - h->log_dead_bytes) * 100 / h->log_bytes_max);
             log.log_full = log.log_full || h->log_bytes > h->log_bytes_max;
             log.log_percent = percent > log.log_percent ? percent : log.log_percent;
         }

@@ -31,6 +31,7 @@ struct point_row {
     uint64_t pack_bytes;   /* of its blocks in these packs */
     int64_t log_start;     /* a restore need not write the batches before this offset; 0 if it was ever compacted */
     uint64_t live_bytes;   /* about what a replica keeps of it; 0: not known */
+    uint64_t saved_bytes;  /* of these, by packing on the leader's disk */
     /* For the source cluster. */
     uint64_t since;         /* all points from this one on have had the row. It never uses older objects */
     int64_t changed_age_ms; /* the age of the point @first_pack; POINT_ROW_LOST: an object that it needs is missing */

@@ -147,6 +147,7 @@ static bool decode_row(const Cairn__Bucket__Row *message, uint64_t number, struc
         .pack_bytes = message->pack_bytes,
         .log_start = message->log_start,
         .live_bytes = message->live_bytes,
+        .saved_bytes = message->saved_bytes,
         .since = message->since,
         .changed_age_ms = message->changed_age_ms,
     };

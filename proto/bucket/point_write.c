@@ -59,6 +59,7 @@ static Cairn__Bucket__Row *encode_row(const struct point_row *row, struct body_m
     out->pack_bytes = row->pack_bytes;
     out->log_start = row->log_start;
     out->live_bytes = row->live_bytes;
+    out->saved_bytes = row->saved_bytes;
     out->since = row->since;
     out->changed_age_ms = row->changed_age_ms;
     return out;

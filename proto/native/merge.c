@@ -288,7 +288,6 @@ static void take_logs(Cairn__Native__SurveyNode *node, const Cairn__Native__Surv
     node->log_bytes = answer != NULL ? (int64_t)answer->log_bytes : -1;
     node->log_bytes_max = answer != NULL ? (int64_t)answer->log_bytes_max : -1;
     node->log_dead_bytes = answer != NULL ? (int64_t)answer->log_dead_bytes : 0;
-    node->log_fragmented_bytes = answer != NULL ? (int64_t)answer->log_fragmented_bytes : 0;
     node->log_deleted_bytes = answer != NULL ? (int64_t)answer->log_deleted_bytes : 0;
     node->log_kept_bytes = answer != NULL ? (int64_t)answer->log_kept_bytes : 0;
     node->throttle_bytes_per_s = answer != NULL ? answer->throttle_bytes_per_s : 0;
@@ -458,6 +457,7 @@ bool merge_survey(Cairn__Native__SurveyResponse *whole, Cairn__Native__SurveyNod
         return false;
     }
     if (part != NULL) {
+        whole->log_compresses &= part->log_compresses;
         take_logs(node, part);
         take_partitions(whole, part);
     }

@@ -78,7 +78,7 @@ static enum node_loss_effect stop_replicas(Partition *p, const struct down_nodes
     p->under_replicated = true;
     if (n_left < majority) { /* without a leader, healing knows no size and reserves no room */
         p->led = false;
-        p->bytes = p->disk_bytes = p->uploaded_bytes = p->spare_bytes = 0;
+        p->bytes = p->disk_bytes = p->saved_bytes = p->uploaded_bytes = p->spare_bytes = 0;
         return NODE_LOSS_OFFLINE;
     }
     if (!placement_has_node(left, n_left,

@@ -6,6 +6,7 @@
 #include <sys/param.h>
 
 #include "proto/base/mutant.h"
+#include "proto/base/stored_size.h"
 #include "proto/base/uuid.h"
 #include "proto/plan/placement.h"
 #include "proto/plan/plan_explain.h"
@@ -30,7 +31,6 @@ static void take_log(struct plan_node *n, const Cairn__Native__SurveyNode *from)
     n->kept_bytes = (uint64_t)from->log_kept_bytes;
     if (!is_full(from)) { /* a full log refuses records, however much of it could be freed */
         n->log_bytes -= from->log_dead_bytes + from->log_deleted_bytes;
-        n->fragmented_bytes = from->log_fragmented_bytes;
         n->deleted_bytes = from->log_deleted_bytes;
     }
 }
@@ -159,6 +159,29 @@ static bool needs_other_target(const struct plan *plan, const struct places *pla
     return from->automatic;
 }
 
+/* What @bytes of the partition's records take on a disk. */
+static int64_t stored_bytes(const Cairn__Native__SurveyPartition *from, uint64_t bytes)
+{
+    uint64_t plain_bytes = MAX(from->disk_bytes + from->saved_bytes, from->bytes);
+
+    return stored_part((int64_t)bytes, (int64_t)(plain_bytes - from->saved_bytes), (int64_t)plain_bytes);
+}
+
+/* Any node may get the replica, so it counts with its plain size unless all of them compress. */
+static void take_sizes(struct plan_partition *p, const Cairn__Native__SurveyPartition *from, bool compresses)
+{
+    uint64_t log_bytes = MAX(from->disk_bytes + from->saved_bytes, from->bytes) - from->uploaded_bytes;
+
+    p->bytes = (int64_t)from->bytes;
+    p->extra_log_bytes = (int64_t)log_bytes - p->bytes;
+    if (compresses && from->saved_bytes > 0 && !MUTANT(PLAN_USES_PLAIN_SIZES)) {
+        p->bytes = stored_bytes(from, from->bytes);
+        p->extra_log_bytes = stored_bytes(from, log_bytes) - p->bytes;
+    }
+    p->saved_bytes = (int64_t)from->bytes - p->bytes;
+    p->spare_bytes = from->spare_bytes;
+}
+
 static void take_partition(struct plan *plan, const struct places *places, const Cairn__Native__SurveyResponse *s, const struct plan_params *request)
 {
     const Cairn__Native__SurveyPartition *from = s->partitions[plan->n_partitions];
@@ -175,9 +198,7 @@ static void take_partition(struct plan *plan, const struct places *places, const
     plan->n_topics += from->partition == 0 || plan->n_topics == 0;
     p->topic = plan->n_topics - 1;
     p->coordinator = strcmp(from->topic, "__consumer_offsets") == 0;
-    p->bytes = (int64_t)from->bytes;
-    p->extra_log_bytes = (int64_t)(MAX(from->disk_bytes, from->bytes) - from->bytes) - (int64_t)from->uploaded_bytes;
-    p->spare_bytes = from->spare_bytes;
+    take_sizes(p, from, s->log_compresses);
     take_load(p, from);
     p->nodes = p->had = nodes_of(places, replicas, n_replicas);
     p->leader = p->had_leader = leader_of(places, replicas, n_replicas);
@@ -188,9 +209,10 @@ static void take_partition(struct plan *plan, const struct places *places, const
         struct plan_node *n = &plan->nodes[i];
         p->fixed |= !n->usable && !n->leaving;
         if (!placement_has_node(from->origin, from->n_origin, s->nodes[i]->node)) {
-            n->log_bytes += MIN((int64_t)from->left_bytes, plan_log_bytes(p)); /* on its way */
+            int64_t left_bytes = stored_part((int64_t)from->left_bytes, p->bytes, plan_copy_bytes(p));
+            n->log_bytes += MIN(left_bytes, plan_log_bytes(p)); /* on its way */
         } else if (!is_full(s->nodes[i])) {
-            n->log_bytes = MAX(n->log_bytes - (int64_t)from->uploaded_bytes, 0);
+            n->log_bytes = MAX(n->log_bytes - stored_bytes(from, from->uploaded_bytes), 0);
         }
     }
 }
@@ -399,7 +421,8 @@ static struct time_range time_of(const Cairn__Native__SurveyResponse *s, const s
         const struct plan_partition *p = &plan->partitions[i];
         set128 leader = nodes_of(&places, &s->partitions[i]->leader_node, 1);
         if (leader != 0) {
-            add_copies(&senders[set128_first(leader)], s, (uint32_t)set128_count(p->nodes & ~p->had), (double)p->bytes);
+            add_copies(&senders[set128_first(leader)], s, (uint32_t)set128_count(p->nodes & ~p->had),
+                       (double)plan_copy_bytes(p));
         }
     }
     for (uint32_t i = 0; i < plan->n_nodes; i++) {
@@ -433,10 +456,10 @@ static json_t *describe(const Cairn__Native__SurveyResponse *s, const struct pla
         int n = set128_count(p->nodes & ~p->had);
         bool changes = p->nodes != p->had || p->leader != p->had_leader;
         if (changes) {
-            json_array_append_new(moves, move_json(s, s->partitions[i], p, n * p->bytes));
+            json_array_append_new(moves, move_json(s, s->partitions[i], p, n * plan_copy_bytes(p)));
         }
         copies += n;
-        bytes += n * p->bytes;
+        bytes += n * plan_copy_bytes(p);
         left_out += p->fixed && !p->excluded && !changes;
     }
     if (s->cluster_id.len == sizeof(struct uuid)) {

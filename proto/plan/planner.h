@@ -46,7 +46,6 @@ struct plan_node {
     bool substitute; /* see struct copy_facts */
     int64_t log_bytes; /* that it cannot free by itself; then the result */
     int64_t log_bytes_max;
-    int64_t fragmented_bytes; /* of @log_bytes: dead, but in files that the cleaner leaves alone */
     int64_t deleted_bytes; /* of restorable topics, in addition. Only a required change may have them purged */
     uint64_t kept_bytes;      /* by which compaction has lowered @log_bytes_max */
     /* plan_count() sets the rest. Coordinators are spread by themselves: [1] counts them, and [0] all others. */
@@ -64,7 +63,8 @@ struct plan_partition {
     set128 nodes;    /* the same at first; then the result */
     uint32_t leader; /* the preferred one; then the result */
     uint32_t topic;  /* below plan.n_topics */
-    int64_t bytes;
+    int64_t bytes;           /* of a replica, as it is stored */
+    int64_t saved_bytes;     /* that a copy sends beyond @bytes, because it gets plain entries */
     int64_t extra_log_bytes; /* that a replica needs beyond @bytes. Negative if it can leave some to the bucket */
     uint64_t spare_bytes;    /* that a log must keep free to compact a replica */
     int64_t load;            /* on each of its nodes */
@@ -131,6 +131,11 @@ void plan_check(const struct plan *plan);
 static inline int64_t plan_log_bytes(const struct plan_partition *p)
 {
     return p->bytes + p->extra_log_bytes;
+}
+
+static inline int64_t plan_copy_bytes(const struct plan_partition *p)
+{
+    return p->bytes + p->saved_bytes;
 }
 
 #endif

@@ -45,7 +45,7 @@ void plan_check(const struct plan *plan)
             spare_bytes[i] = MAX(spare_bytes[i], p->spare_bytes);
         }
         leaders[p->leader]++;
-        copy_bytes += set128_count(p->nodes & ~p->had) * p->bytes;
+        copy_bytes += set128_count(p->nodes & ~p->had) * plan_copy_bytes(p);
     }
     for (uint32_t i = 0; i < plan->n_nodes; i++) {
         const struct plan_node *n = &plan->nodes[i];

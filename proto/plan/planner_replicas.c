@@ -96,7 +96,8 @@ static void require(struct plan *plan, struct plan_partition *p, int replication
     while (set128_count(nodes) > replication) {
         nodes &= ~set128_of(worst_node(plan, p, nodes, nodes));
     }
-    if (plan->limits_copies && plan->copy_bytes + set128_count(nodes & ~p->nodes) * p->bytes > plan->copy_bytes_max) {
+    int64_t copy_bytes = set128_count(nodes & ~p->nodes) * plan_copy_bytes(p);
+    if (plan->limits_copies && plan->copy_bytes + copy_bytes > plan->copy_bytes_max) {
         plan->unfinished = true;
     } else if (nodes != p->nodes) {
         plan->work->goal = (p->nodes & ~staying) != 0 ? PLAN_REMOVAL : PLAN_REPLICATION;

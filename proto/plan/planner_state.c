@@ -43,7 +43,7 @@ static void count_in_nodes(struct plan *plan, const struct plan_partition *p, in
         plan->nodes[i].bytes += sign * p->bytes;
         plan->nodes[i].load += sign * p->load;
         if (!set128_has(p->had, i)) {
-            plan->copy_bytes += sign * p->bytes;
+            plan->copy_bytes += sign * plan_copy_bytes(p);
             plan->nodes[i].spare_bytes = MAX(plan->nodes[i].spare_bytes, p->spare_bytes); /* see recount_spare() */
         }
     }
@@ -342,11 +342,9 @@ int plan_max_percent(const struct plan *plan, uint32_t node, set128 gone)
     return copy_max_percent(plan->max_fill_percent, copy);
 }
 
-/* Replicas share files, so the first ones that leave only turn into fragmented bytes, and a later one frees them all.
- * Goals that counted these bytes would relieve a node in plan after plan, and then fill it again. */
 int64_t plan_live_room(const struct plan_node *n)
 {
-    return plan_room(n, ROOM_TIGHT_PERCENT) + n->fragmented_bytes;
+    return plan_room(n, ROOM_TIGHT_PERCENT);
 }
 
 int64_t plan_noise_bytes(const struct plan *plan, const struct plan_node *n)
@@ -363,7 +361,7 @@ static enum rank_room rate_room(const struct plan *plan, const struct plan_node 
     if (!n->usable) {
         return RANK_ROOM_TIGHT; /* it is not known */
     }
-    int64_t live_bytes = n->log_bytes - n->fragmented_bytes + n->deleted_bytes;
+    int64_t live_bytes = n->log_bytes + n->deleted_bytes;
     if (holds) {
         return node_rank_room(plan_room(n, plan->max_fill_percent) >= 0, live_bytes, n->log_bytes_max);
     }
@@ -457,7 +455,7 @@ static int64_t target_room(const struct plan *plan, const struct plan_step *step
 {
     const struct plan_node *from = &plan->nodes[step->from];
     const struct plan_node *to = &plan->nodes[step->to];
-    int64_t room = plan_room_for(to, ROOM_TIGHT_PERCENT, step->p) + to->fragmented_bytes - to->deleted_bytes;
+    int64_t room = plan_room_for(to, ROOM_TIGHT_PERCENT, step->p) - to->deleted_bytes;
 
     if (!plan->work->only_required) {
         return room - plan_noise_bytes(plan, to);
@@ -502,6 +500,22 @@ static bool fits_at_peak(const struct plan *plan, const struct plan_step *step)
     return set128_has(step->p->had, step->to) || bytes <= plan_room_for(n, plan->max_fill_percent, step->p);
 }
 
+static int added_copies(const struct plan_partition *p, uint32_t from, uint32_t to)
+{
+    return p == NULL ? 0 : set128_has(p->had, from) - set128_has(p->had, to);
+}
+
+/* As plan_added_bytes(), but what the copies send instead of what they store. */
+static int64_t added_copy_bytes(const struct plan_step *step)
+{
+    int64_t bytes = added_copies(step->p, step->from, step->to) * plan_copy_bytes(step->p);
+
+    if (step->back != NULL) {
+        bytes += added_copies(step->back, step->to, step->from) * plan_copy_bytes(step->back);
+    }
+    return bytes;
+}
+
 bool plan_allows(const struct plan *plan, const struct plan_step *step)
 {
     const struct plan_step reverse = {step->back, step->to, step->from, step->p};
@@ -509,7 +523,7 @@ bool plan_allows(const struct plan *plan, const struct plan_step *step)
     if (!target_takes(plan, step) || (step->back != NULL && !target_takes(plan, &reverse))) {
         return false;
     }
-    int64_t added = plan->limits_copies ? plan_added_bytes(step) : 0;
+    int64_t added = plan->limits_copies ? added_copy_bytes(step) : 0;
     if ((added > 0 && plan->copy_bytes + added > plan->copy_bytes_max) || !fits_at_peak(plan, step) ||
         (step->back != NULL && !fits_at_peak(plan, &reverse))) {
         plan->work->was_limited = true;
@@ -519,11 +533,6 @@ bool plan_allows(const struct plan *plan, const struct plan_step *step)
 }
 
 /* A replica that the plan has added moves on for nothing, and one that returns saves a copy. */
-static int added_copies(const struct plan_partition *p, uint32_t from, uint32_t to)
-{
-    return p == NULL ? 0 : set128_has(p->had, from) - set128_has(p->had, to);
-}
-
 int plan_added_copies(const struct plan_step *step)
 {
     return added_copies(step->p, step->from, step->to) + added_copies(step->back, step->to, step->from);

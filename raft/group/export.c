@@ -148,17 +148,57 @@ uint64_t group_export_full_bytes(const struct group *g)
     return bytes;
 }
 
+static uint64_t log_entries(const struct group *g)
+{
+    return g->applied + 1 - MIN(core_first(g->core), g->applied + 1);
+}
+
+static uint64_t extract_entries(const struct group *g)
+{
+    const struct group_extract *extract = &g->extracts.now;
+
+    return extract->end - extract->first + extract->rest_end - extract->rest_first;
+}
+
 uint64_t group_overhead_bytes(const struct group *g)
 {
     if (!is_open(g)) {
         return 0;
     }
     const struct group_snapshot *snapshot = first_snapshot(g);
-    const struct group_extract *extract = &g->extracts.now;
-    uint64_t entries = g->applied + 1 - MIN(core_first(g->core), g->applied + 1);
 
-    entries += extract->end - extract->first + extract->rest_end - extract->rest_first;
-    return (entries * WAL_ENTRY_OVERHEAD) + (snapshot != NULL ? snapshot->bytes : 0);
+    return ((log_entries(g) + extract_entries(g)) * WAL_ENTRY_OVERHEAD) + (snapshot != NULL ? snapshot->bytes : 0);
+}
+
+/* The @n entries of @log have @kept_bytes of payloads and headers. Of the payloads, only @needed_bytes count, because a
+ * log is cut some time after its records were deleted. */
+static uint64_t saved_in(const struct wal_group *log, uint64_t n, uint64_t kept_bytes, uint64_t needed_bytes)
+{
+    uint64_t saved_bytes = log != NULL ? wal_group_saved_bytes(log) : 0;
+
+    if (saved_bytes == 0 || kept_bytes == 0) {
+        return 0;
+    }
+    double share = MIN((double)saved_bytes / (double)kept_bytes, 1);
+    return (uint64_t)(share * (double)(needed_bytes + (n * WAL_ENTRY_OVERHEAD)));
+}
+
+uint64_t group_saved_bytes(const struct group *g, uint64_t log_bytes, uint64_t extract_bytes)
+{
+    if (!is_open(g)) {
+        return 0;
+    }
+    uint64_t n = extract_entries(g);
+    uint64_t bytes = saved_in(g->wal, log_entries(g), g->snapshots.log_bytes, log_bytes) +
+                     saved_in(g->extracts.log, n, extract_bytes + (n * ENTRY_HEADER_SIZE), extract_bytes);
+
+    for (const struct sealed_file *f = sealed_files(g); f != NULL; f = f->next) {
+        const struct wal_group *file = wal_group_find(g->host->wal, f->log);
+        if (f->whole && file != NULL) {
+            bytes += wal_group_saved_bytes(file);
+        }
+    }
+    return bytes;
 }
 
 static void begin(struct group *g, struct group_export *x)

@@ -220,6 +220,9 @@ int group_outline_part(struct group *g, const uint8_t *bytes, size_t size) MUST_
 
 /* What it takes of the log beside the payloads of its entries: their headers, and a snapshot. */
 uint64_t group_overhead_bytes(const struct group *g);
+/* By how much packing has shrunk that overhead, the sealed files, and the payloads that the owner still needs:
+ * @log_bytes in the log, and @extract_bytes in the extract. */
+uint64_t group_saved_bytes(const struct group *g, uint64_t log_bytes, uint64_t extract_bytes);
 uint32_t group_snapshot_bytes(const struct group *g); /* group_snapshot_limits.min_bytes, never 0 */
 
 /* So many bytes of the state will soon leave it. A snapshot would keep them for as long as the log has its entries, so

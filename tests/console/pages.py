@@ -993,7 +993,7 @@ class Tour:
             const [{forecast}, {show}] = await Promise.all([import('./forecast.js'), import('./html.js')]), box = document.createElement('div')
             show(box, forecast(nodes, status))
             return [...box.querySelectorAll('tr')].map(row => [...row.cells].map(cell => cell.textContent.replace(/\\s+/g, ' ').trim()))
-        })(...arguments)""", [node, silent], {"nodes": [{"node": 1, "log_percent": 35, "log_bytes": 35e6}]})
+        })(...arguments)""", [node, silent], {"nodes": [{"node": 1, "log_percent": 35, "log_bytes": 39e6, "log_dead_bytes": 4e6}]})
         same("the forecast", rows, [["Node", "Replicas", "Leaders", "Used space now", "Live data now", "Live data after"],
                                     ["1 (%s)" % MARKUP, "9 → 7", "3", "35 % (35 MB)", "12 % (12 MB)", "8 % (8 MB, peak 14 %)"],
                                     ["2", "7 → 9", "3", "unknown", "unknown", "unknown"]])

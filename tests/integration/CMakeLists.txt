@@ -149,6 +149,7 @@ scenarios("slow;full" restore_partial mirror_stopped mirror_hidden_groups two_di
 set_tests_properties(integration_every_right_by_role PROPERTIES TIMEOUT 900) # each of 21,000 calls crosses threads
 
 scripts("" issuers login)
+scripts("" stored_sizes)
 scripts("" size_check growth command_habits command_pattern command_limits command_terminal undelete_offsets)
 scripts(sanitized oidc tiered_restore encryption restore_damaged backup_tools)
 scripts(slow btrfs full_disks shared_disk cpu_limit streams_groups)

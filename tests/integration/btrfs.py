@@ -111,7 +111,7 @@ def subvolumes_share_their_space(cairnd, mount_point):
         node.start()
         cluster.wait_formed(limit_s=LIMIT_S)
         wait_until("the limits are logged", lambda: "node_limits" in node.log(), LIMIT_S)
-        check(f"log_max_bytes={400 * MIB}" in node.log(), "auto is not 80 % of the file system")
+        check(f"log_max_bytes={474 * MIB}" in node.log(), "auto is not 95 % of the file system")
 
 
 def main():

@@ -205,7 +205,7 @@ def spread_and_reported(cluster, records):
         metrics = answer.read().decode()
     for shard, (disk, reported) in enumerate(zip(cluster.disks, dirs, strict=True)):
         fs = os.statvfs(disk.mount_point)
-        limit = fs.f_blocks * fs.f_frsize // 5 * 4 // MIB * MIB - RESERVE_MIB * MIB
+        limit = fs.f_blocks * fs.f_frsize * 95 // 100 // MIB * MIB - RESERVE_MIB * MIB
         check(reported["path"] == str(disk.mount_point) and reported["path"] in text, f"{dirs}\n{text}")
         check(limit // 2 < reported["log_bytes_max"] <= limit, f"{reported}; auto allows {limit}")
         check(f'cairn_log_dir_info{{shard="{shard}",dir="{disk.mount_point}"}} 1' in metrics, "no cairn_log_dir_info")

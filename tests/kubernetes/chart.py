@@ -223,12 +223,12 @@ class Chart(unittest.TestCase):
         script = (CHART / "files/configure.sh").read_text()
         script += 'disk_bytes() { echo 1000; }; print_disks; echo "shards = ${CAIRND_SHARDS-}"'
         cases = (  # the logs in each directory, and config.shards; the first directory, shards and log.max.bytes
-            ({}, "auto", "/log", "auto", 1600),
-            ({"/data": 1}, "", "/data", "2", 1600),
-            ({"/log": 4}, "6", "/log", "8", 1600),
-            ({"/log": 4, "-2/log": 4}, "6", "/log", "8", 1600),
-            ({"/data": 2, "-2/log": 2}, "auto", "/data", "auto", 1600),
-            ({"/data": 10}, "auto", "/data", "16", 1280),
+            ({}, "auto", "/log", "auto", 1900),
+            ({"/data": 1}, "", "/data", "2", 1900),
+            ({"/log": 4}, "6", "/log", "8", 1900),
+            ({"/log": 4, "-2/log": 4}, "6", "/log", "8", 1900),
+            ({"/data": 2, "-2/log": 2}, "auto", "/data", "auto", 1900),
+            ({"/data": 10}, "auto", "/data", "16", 1520),
         )
         for logs, configured, first, shards, limit in cases:
             with self.subTest(logs), tempfile.TemporaryDirectory() as top:

@@ -170,7 +170,7 @@ def install(cairn):
     check(
         (config["memory.max.bytes"], config["cache.bytes"]) == ("256M", "64M"), f"not from the memory limit: {config}"
     )
-    check(int(config["log.max.bytes"]) == 2048 * MIB * 4 // 5, f"not from the volume, which has 2Gi: {config}")
+    check(int(config["log.max.bytes"]) == 2048 * MIB * 95 // 100, f"not from the volume, which has 2Gi: {config}")
 
     sh(f"kubectl create secret generic metrics --from-literal username=alice --from-literal 'password={PASSWORD}'")
     pages = operators.scrape(cairn.name)
@@ -369,7 +369,7 @@ def openshift():
     check(cairn.run("id").startswith(f"uid={user} gid=0(root)"), "the pod has not left its IDs to the platform")
     check(cairn.topics() == {"orders", "1.10"}, f"the topics are {cairn.topics()}")
     config = cairn.config()
-    check(int(config["log.max.bytes"]) == 2 * 2048 * MIB * 4 // 5, f"not from two volumes of 2Gi: {config}")
+    check(int(config["log.max.bytes"]) == 2 * 2048 * MIB * 95 // 100, f"not from two volumes of 2Gi: {config}")
     check(config["bucket.credentials.file"] == "/etc/cairn/bucket/credentials", f"no credentials: {config}")
     cairn.run("sh -c 'ls -d /var/lib/cairn/log/shard-0.* /var/lib/cairn-2/log/shard-1.*'")
     sh("kubectl create secret generic shift-tls-128 --from-file shift/node-128")

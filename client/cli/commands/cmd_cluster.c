@@ -227,6 +227,11 @@ static const char *kafka_text(const struct cairn_cluster_status *own, char *out,
     return at > 0 ? out : "-";
 }
 
+static uint64_t live_bytes(const struct node_log *log)
+{
+    return log->is.log_bytes - log->is.log_dead_bytes;
+}
+
 /* Returns how many nodes pass @wanted (NULL: all do). Only the first @max of them are listed. */
 static size_t node_table_text(struct cli *cli, const struct cairn_cluster_status *s, const struct node_log *logs,
                          bool (*wanted)(const struct cairn_node_info *n, const struct node_log *log), size_t max)
@@ -255,7 +260,7 @@ static size_t node_table_text(struct cli *cli, const struct cairn_cluster_status
                   : is_voter(s, n->node)             ? "voter"
                                                      : "learner",
                   log_text(cli, &logs[i], log),
-                  logs[i].known ? human_bytes((double)logs[i].is.log_bytes, bytes[0]) : "-",
+                  logs[i].known ? human_bytes((double)live_bytes(&logs[i]), bytes[0]) : "-",
                   logs[i].known ? human_bytes((double)logs[i].is.log_bytes_max, bytes[1]) : "-",
                   full_in_text(cli, &logs[i], full_in),
                   logs[i].known ? human_bytes((double)logs[i].is.log_dead_bytes, bytes[2]) : "-",
@@ -290,7 +295,7 @@ static void log_dirs_text(struct cli *cli, const struct cairn_cluster_status *s,
 
             snprintf(number, sizeof number, "%u", s->nodes[i].node);
             table_add(t, number, dirs.dirs[k].path, log_text(cli, &dir, log),
-                      human_bytes((double)dir.is.log_bytes, bytes[0]),
+                      human_bytes((double)live_bytes(&dir), bytes[0]),
                       human_bytes((double)dir.is.log_bytes_max, bytes[1]), full_in_text(cli, &dir, full_in));
             any = true;
         }
@@ -318,7 +323,7 @@ static void summary_text(struct cli *cli, const struct cairn_cluster_status *s, 
 
     for (size_t i = 0; rows != NULL && i < s->node_count; i++) {
         rows[i] = (struct rack_row){
-            s->nodes[i].rack, 1, !s->nodes[i].alive, {logs[i].is.log_bytes, logs[i].is.log_bytes_max}};
+            s->nodes[i].rack, 1, !s->nodes[i].alive, {live_bytes(&logs[i]), logs[i].is.log_bytes_max}};
         full += logs[i].is.log_full;
         silent += s->shard_count > 0 && s->nodes[i].alive && !logs[i].known;
     }
@@ -380,7 +385,7 @@ static void shards_text(struct cli *cli, const struct cairn_cluster_status *s)
         snprintf(cells[1], sizeof cells[1], "%u", h->groups);
         snprintf(cells[2], sizeof cells[2], "%u", h->leading);
         snprintf(cells[3], sizeof cells[3], "%u", h->groups_damaged);
-        table_add(t, cells[0], cells[1], cells[2], human_bytes((double)h->log_bytes, bytes[0]),
+        table_add(t, cells[0], cells[1], cells[2], human_bytes((double)(h->log_bytes - h->log_dead_bytes), bytes[0]),
                   h->log_bytes_max > 0 ? human_bytes((double)h->log_bytes_max, bytes[1]) : "-", cells[3], scrubbed);
     }
     printf("\nShards of node %u (version %s):\n", s->node, s->node_version);

@@ -7,6 +7,13 @@
 #include "client/src/admin/admin_answer.h"
 #include "proto/native/merge.h"
 
+#define COMPRESSION_FACTOR_MAX 10 /* few records shrink more than this */
+
+struct free_space {
+    int64_t bytes; /* -1: a node does not answer */
+    bool compresses;
+};
+
 static const struct arg check_table[] = {
     FROM_ARG,    FILE_ARG,     TOPICS_ARG("the topics whose whole name matches (all)"),
     EXCLUDE_ARG, REGISTRY_ARG, REPLICATION_ARG,
@@ -37,8 +44,7 @@ static int64_t bytes_needed(const struct setup *s)
     return s->seen->bytes < 0 ? -1 : s->seen->bytes * s->seen->replication;
 }
 
-/* *@bytes is -1 if a node does not answer. */
-static int ask_free_space(struct cli *cli, int64_t *bytes)
+static int ask_free_space(struct cli *cli, struct free_space *space)
 {
     struct cairn_survey *survey;
     int rv = survey_ask(cli, 0, &survey);
@@ -47,21 +53,40 @@ static int ask_free_space(struct cli *cli, int64_t *bytes)
         return rv;
     }
     const Cairn__Native__SurveyResponse *answer = admin_answer_of(survey);
-    *bytes = 0;
-    for (size_t i = 0; i < answer->n_nodes && *bytes >= 0; i++) {
+    *space = (struct free_space){.compresses = answer->log_compresses};
+    for (size_t i = 0; i < answer->n_nodes && space->bytes >= 0; i++) {
         const Cairn__Native__SurveyNode *n = answer->nodes[i];
         int64_t live_bytes = n->log_bytes - n->log_dead_bytes;
         if (!n->answered) {
-            *bytes = -1;
+            space->bytes = -1;
         } else if (!n->leaving && n->log_bytes_max > live_bytes) {
-            *bytes += n->log_bytes_max - live_bytes;
+            space->bytes += n->log_bytes_max - live_bytes;
         }
     }
     cairn_survey_free(survey);
     return EXIT_OK;
 }
 
-static bool add_own_notes(struct setup *s, int64_t free_bytes)
+/* The source reports plain sizes, and how well its records compress shows only when they have arrived. */
+static bool add_space_note(struct setup *s, struct free_space space)
+{
+    char text[ERRMSG_SIZE];
+
+    if (space.bytes < 0 || bytes_needed(s) <= space.bytes) {
+        return true;
+    }
+    if (!space.compresses || bytes_needed(s) / COMPRESSION_FACTOR_MAX >= space.bytes) {
+        return add_note(s, CAIRN_SEVERITY_ERROR, "not_enough_space",
+                        "The topics do not fit into this cluster: add disk space or nodes, or mirror fewer topics");
+    }
+    (void)snprintf(text, sizeof text,
+                   "The topics fit only if this cluster compresses them to %d %% of their size: mirror one first, and "
+                   "compare SIZE and STORED in \"cairn topic describe\"",
+                   (int)(100 * (double)space.bytes / (double)bytes_needed(s)));
+    return add_note(s, CAIRN_SEVERITY_WARNING, "needs_compression", text);
+}
+
+static bool add_own_notes(struct setup *s, struct free_space space)
 {
     bool planned = mirror_action_of(s->request) == MIRROR_CREATE;
     bool ok = add_note(s, CAIRN_SEVERITY_NOTE, "users_not_copied",
@@ -78,11 +103,7 @@ static bool add_own_notes(struct setup *s, int64_t free_bytes)
     if (ok && planned && s->schemas == NULL && s->seen->registry[0] == '\0') {
         ok = add_note(s, CAIRN_SEVERITY_NOTE, "schemas_not_copied", "Schemas are copied only with --registry URL");
     }
-    if (ok && free_bytes >= 0 && bytes_needed(s) > free_bytes) {
-        ok = add_note(s, CAIRN_SEVERITY_ERROR, "not_enough_space",
-                      "The topics do not fit into this cluster: add disk space or nodes, or mirror fewer topics");
-    }
-    return ok;
+    return ok && add_space_note(s, space);
 }
 
 static const char *known_bytes(int64_t n, char out[HUMAN_SIZE])
@@ -115,8 +136,9 @@ static int print_check(const struct setup *s, int64_t free_bytes)
     if (s->schemas != NULL) {
         printf("Schemas:  %zu\n", s->n_schemas);
     }
-    printf("Disk:     %s needed for %u replica%s; %s free\n\n", known_bytes(bytes_needed(s), sizes[1]),
-           seen->replication, plural(seen->replication), known_bytes(free_bytes, sizes[2]));
+    printf("Disk:     %s needed for %u replica%s, before compression; %s free\n\n",
+           known_bytes(bytes_needed(s), sizes[1]), seen->replication, plural(seen->replication),
+           known_bytes(free_bytes, sizes[2]));
     mirrors_print_notes(s->cli, stdout, seen->notes, seen->n_notes, CAIRN_SEVERITY_NOTE);
     readiness_print(s->cli, stdout, report);
     return rv;
@@ -125,7 +147,7 @@ static int print_check(const struct setup *s, int64_t free_bytes)
 static int check(struct setup *s, const char *name)
 {
     uint64_t begin_ns = clock_ns();
-    int64_t free_bytes = -1;
+    struct free_space space = {.bytes = -1};
     int rv = cli_open(s->cli);
 
     if (rv == EXIT_OK) {
@@ -138,7 +160,7 @@ static int check(struct setup *s, const char *name)
         rv = setup_download_schemas(s);
     }
     if (rv == EXIT_OK) {
-        rv = ask_free_space(s->cli, &free_bytes);
+        rv = ask_free_space(s->cli, &space);
     }
     if (rv == EXIT_OK && name != NULL) {
         rv = readiness_await(s->cli, name, begin_ns, &s->status);
@@ -146,7 +168,7 @@ static int check(struct setup *s, const char *name)
     if (rv != EXIT_OK) {
         return rv;
     }
-    return add_own_notes(s, free_bytes) ? print_check(s, free_bytes) : EXIT_FAILED;
+    return add_own_notes(s, space) ? print_check(s, space.bytes) : EXIT_FAILED;
 }
 
 static int run_check(struct cli *cli, const struct command *command, int argc, char **argv)

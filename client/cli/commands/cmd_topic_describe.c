@@ -126,13 +126,21 @@ static void sync_texts(const Cairn__Native__PartitionInfo *p, char in_sync[NODES
     nodes_text((struct cairn_nodes){behind, n}, lagging);
 }
 
+static const char *stored_text(const Cairn__Native__KeptRecords *kept, char out[HUMAN_SIZE])
+{
+    if (kept == NULL || (kept->stored_bytes == 0 && kept->bytes > 0)) {
+        return "-";
+    }
+    return human_bytes((double)kept->stored_bytes, out);
+}
+
 static void describe_text(struct cli *cli, const struct cairn_topic_info *info, const struct cairn_offsets *offsets,
                           bool all_configs)
 {
     const Cairn__Native__DescribeTopicResponse *answer = admin_answer_of(info);
     static const char *const titles[] = {"PARTITION", "LEADER", "EPOCH",  "REPLICAS", "PREFERRED", "FIRST",
-                                         "END",       "SIZE",   "OLDEST", "IN-SYNC",  "LAGGING"};
-    struct table *t = table_new(titles, "rrRlRrrrRll");
+                                         "END",       "SIZE",   "STORED", "OLDEST",   "IN-SYNC",   "LAGGING"};
+    struct table *t = table_new(titles, "rrRlRrrrrRll");
     char id[37];
 
     output_wrap(cli);
@@ -151,6 +159,7 @@ static void describe_text(struct cli *cli, const struct cairn_topic_info *info, 
         char lagging[NODES_TEXT_SIZE];
         char none[128];
         char size[HUMAN_SIZE];
+        char stored[HUMAN_SIZE];
 
         (void)snprintf(cells[0], sizeof cells[0], "%u", p->partition);
         (void)snprintf(cells[1], sizeof cells[1], "%u", p->leader_node);
@@ -161,7 +170,8 @@ static void describe_text(struct cli *cli, const struct cairn_topic_info *info, 
         table_add(t, cells[0], p->leader_node != 0 ? cells[1] : coloured(cli, COLOUR_BAD, "none", none), cells[2],
                   replicas, cells[3], number_text(offsets[i].log_start, cells[4]),
                   number_text(offsets[i].high_watermark, cells[5]),
-                  p->bytes < 0 ? "-" : human_bytes((double)p->bytes, size), time_text(p->oldest_ms, cells[6]), in_sync,
+                  p->bytes < 0 ? "-" : human_bytes((double)p->bytes, size),
+                  stored_text(answer->topic->partitions[i]->kept, stored), time_text(p->oldest_ms, cells[6]), in_sync,
                   lagging);
     }
     table_print(t, cli);
@@ -236,7 +246,8 @@ const struct command command_topic_describe = {
     .operands = "NAME",
     .examples = "  cairn topic describe orders\n  cairn topic describe orders --offsets --json\n",
     .notes = "Each config is followed by its source: topic, cluster (cairn config alter), default, or schedule (what "
-             "a schedule topic needs). LAGGING replicas are behind their leader, or down.",
+             "a schedule topic needs). SIZE is what clients and retention.bytes see, and STORED what a replica "
+             "takes on disk after compression. LAGGING replicas are behind their leader, or down.",
     .args = describe_table,
     .run = run_describe,
 };

@@ -6,6 +6,7 @@
 #include "client/cli/restore/restore_losses.h"
 #include "client/cli/restore/restore_notes.h"
 #include "proto/api/json_bytes.h"
+#include "proto/base/stored_size.h"
 
 #define ROWS_MAX 20 /* of a table for people */
 
@@ -35,6 +36,13 @@ static uint64_t copied_bytes(const Cairn__Native__RestoreJob *job)
         bytes += job->nodes[i]->bytes;
     }
     return was_ready(job) || bytes > job->spec->disk_bytes ? job->spec->disk_bytes : bytes;
+}
+
+/* What @bytes of the records take on the disks once they are packed. */
+static uint64_t stored_bytes(const Cairn__Native__RestoreSpec *spec, uint64_t bytes)
+{
+    return (uint64_t)stored_part((int64_t)bytes, (int64_t)(spec->disk_bytes - spec->saved_bytes),
+                                 (int64_t)spec->disk_bytes);
 }
 
 static uint64_t remote_copied_bytes(const Cairn__Native__RestoreJob *job)
@@ -96,7 +104,8 @@ void restore_print_spec(const Cairn__Native__RestoreSpec *spec)
     if (spec->tiered) {
         printf(" local, %s remote", human_bytes((double)spec->remote_bytes, texts[0]));
     }
-    printf("; all replicas need %s of disk space\n", human_bytes((double)spec->disk_bytes, texts[1]));
+    printf("; all replicas need %s of disk space\n",
+           human_bytes((double)stored_bytes(spec, spec->disk_bytes), texts[1]));
     if (spec->tiered) {
         printf("Tiered:   the remote segments are copied to this cluster's bucket%s\n",
                spec->open_early ? ", in the background once the restore is ready" : "");
@@ -309,12 +318,13 @@ static void add_job(json_t *document, const Cairn__Native__RestoreJob *job)
                                                number(n->bytes), "done", (int)n->done));
     }
     json_object_update_new(
-        document, json_pack("{s:s, s:s, s:o, s:I, s:I, s:b, s:o, s:o, s:o, s:o, s:o, s:o}", "state",
-                            phase_name(job->phase), "cluster_id", cluster, "point", number(spec->point->name->point),
-                            "time_ms", (json_int_t)spec->time_ms, "started_ms", (json_int_t)spec->started_ms, "partial",
-                            (int)spec->partial, "topic_count", number(spec->topic_count), "partition_count",
-                            number(spec->partition_count), "bytes", number(spec->bytes), "disk_bytes",
-                            number(spec->disk_bytes), "copied_bytes", number(copied_bytes(job)), "nodes", nodes));
+        document,
+        json_pack("{s:s, s:s, s:o, s:I, s:I, s:b, s:o, s:o, s:o, s:o, s:o, s:o}", "state", phase_name(job->phase),
+                  "cluster_id", cluster, "point", number(spec->point->name->point), "time_ms",
+                  (json_int_t)spec->time_ms, "started_ms", (json_int_t)spec->started_ms, "partial", (int)spec->partial,
+                  "topic_count", number(spec->topic_count), "partition_count", number(spec->partition_count), "bytes",
+                  number(spec->bytes), "disk_bytes", number(stored_bytes(spec, spec->disk_bytes)), "copied_bytes",
+                  number(stored_bytes(spec, copied_bytes(job))), "nodes", nodes));
     json_object_set_new(document, "remote_bytes", number(spec->remote_bytes));
     json_object_set_new(document, "remote_copied_bytes", number(remote_copied_bytes(job)));
     json_object_set_new(document, "needs_origin", json_boolean(restore_needs_origin(job)));

@@ -68,7 +68,7 @@ struct cairn_partition_info {
     /* What the leader said a moment ago. -1: it has not answered. */
     int64_t log_start;      /* the first offset that can still be read */
     int64_t high_watermark; /* the offset after the last committed record */
-    int64_t bytes;          /* of the records that are kept, as they are stored: each replica has as many */
+    int64_t bytes;          /* of the records that are kept, before the nodes compress them */
     int64_t oldest_ms; /* when the oldest record was stored, in milliseconds since 1970; -1 also if there is none */
     bool moves;        /* its replicas are being changed: some of @replicas will get its data, or lose it */
     const uint32_t *adding;

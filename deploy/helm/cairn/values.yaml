@@ -27,7 +27,7 @@ resources:
   requests: {cpu: "1"}
   limits: {memory: 2Gi}
 
-# Each node's volumes, of which 80% becomes log.max.bytes. After the installation, only disks can rise, with
+# Each node's volumes, of which 95% becomes log.max.bytes. After the installation, only disks can rise, with
 # the steps in the manual ("Add a disk").
 persistence:
   disks: 1 # the number of volumes, at most 16; each gets at least one shard and is one of log.dirs

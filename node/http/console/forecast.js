@@ -18,7 +18,7 @@ export function forecast(nodes, status) {
   const shown = nodes.length > ALL_SHOWN_MAX ? changed.slice(0, MOST_CHANGED_SHOWN) : nodes
   const used = ({node}) => {
     const log = status.nodes.find(n => n.node === node)
-    return fill(log?.log_percent, log?.log_bytes)
+    return fill(log?.log_percent, log?.log_bytes - log?.log_dead_bytes)
   }
   const after = ({after, fill_percent: percent}) =>
     fill(percent?.after, after.bytes, percent?.peak > Math.max(percent?.before, percent?.after) && `, peak ${percent.peak}\xa0%`)
@@ -29,6 +29,6 @@ export function forecast(nodes, status) {
     ['Used space now', 'n', used],
     ['Live data now', 'n', n => fill(n.fill_percent?.before, n.before.bytes)],
     ['Live data after', 'n', after],
-  ], shown)}<p class="soft">Percentages are of each log's capacity. Used space also includes deleted and tiered records, which a node
+  ], shown)}<p class="soft">Percentages are of each log's capacity. Used space also includes deleted topics and tiered records, which a node
     frees when it needs the room. ${changed.length > shown.length && `Not shown: ${many(changed.length - shown.length, 'node')} with smaller changes.`}</p></div>`
 }

@@ -21,9 +21,9 @@ function faultOf(check, {node}) {
 }
 
 // As in "cairn cluster describe", the share is that of the fullest shard, because it refuses records first.
-function usage({log_percent: percent, log_full, log_bytes, log_bytes_max} = {}) {
+function usage({log_percent: percent, log_full, log_bytes, log_dead_bytes, log_bytes_max} = {}) {
   if (percent == null) return {text: unknown}
-  const text = `${bytes(log_bytes)} of ${bytes(log_bytes_max)}`
+  const text = `${bytes(log_bytes - log_dead_bytes)} of ${bytes(log_bytes_max)}`
   return {share: Math.min(1, percent / 100), warns: percent >= LOG_WARNS_PERCENT, text: log_full ? dot('error', 'full, ' + text) : text}
 }
 export const diskOf = (status, {node}) => usage(status.data?.nodes.find(n => n.node === node))

@@ -170,6 +170,7 @@ function partitions({id, name}) {
       column('Start offset', 'n mono', 'log_start'),
       column('End offset', 'n mono', 'high_watermark'),
       ...t.partitions.some(p => p.tiered) ? TIERED : [column('Size', 'n', 'bytes', bytes)],
+      column('Stored', 'n', 'stored_bytes', bytes),
       ['Share of bytes in', 'n', p => p.traffic?.bytes_in_per_s ? percent(p.share) : none(p.traffic ? 'idle' : 'unknown'), 'share'],
       ['Heaviest keys', 'mono', p => commas(p.traffic?.keys.map(heavyKey) ?? [])],
       [`Oldest record, ${zone}`, '', p => (p.tiered?.total_bytes ?? p.bytes) === 0 ? none('no records') : time(p.oldest_ms), 'oldest_ms'],

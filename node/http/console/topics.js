@@ -47,6 +47,7 @@ function list({topics, total: matching}) {
     ['Records/s', 'n', t => total(t, 'records_per_s', perSecond), 'records_per_s'],
     ['Bytes in', 'n', t => total(t, 'bytes_per_s', rate), 'bytes_per_s'],
     ['Size', 'n', size, 'bytes'],
+    ['Stored', 'n', t => total(t, 'stored_bytes', bytes), 'stored_bytes'],
     ['Retention', '', retention, t => t.retention_ms ?? Number.MAX_VALUE],
     [`Latest record, ${zone}`, '', t => t.records === 0 ? none('no records') : time(t.newest_ms), 'newest_ms'],
   ]

@@ -15,6 +15,7 @@
 #include "node/shard/log_space.h"
 #include "node/shard/shard_stats.h"
 #include "proto/base/mutant.h"
+#include "proto/base/stored_size.h"
 
 #define PLAIN_PATH_CHARACTERS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789/._-"
 
@@ -36,10 +37,10 @@ static int largest_first(const void *left, const void *right)
     const struct disk_plan_replica *a = left;
     const struct disk_plan_replica *b = right;
 
-    if (a->size.bytes == b->size.bytes) {
+    if (a->size.disk_bytes == b->size.disk_bytes) {
         return by_group(a, b);
     }
-    return a->size.bytes < b->size.bytes ? 1 : -1;
+    return a->size.disk_bytes < b->size.disk_bytes ? 1 : -1;
 }
 
 /* The shard that an earlier request has chosen for @r, if it has not got there yet. Otherwise SHARDS_MAX. */
@@ -86,7 +87,8 @@ static void add_shard(struct disk_plan *plan, uint32_t shard, const struct disk_
     }
 }
 
-/* A copy gets what the leader has. If that has not answered, only the local size is known. */
+/* A copy gets what the leader has, and its part that has arrived will be packed like that. If the leader has not
+ * answered, only the local size is known. */
 static void add_leaders(struct disk_plan *plan, const struct cluster_log_ends *leaders)
 {
     size_t n_local = plan->n_replicas;
@@ -94,13 +96,17 @@ static void add_leaders(struct disk_plan *plan, const struct cluster_log_ends *l
     qsort(plan->by_group, n_local, sizeof *plan->by_group, by_group);
     for (uint32_t i = 0; leaders != NULL && i < leaders->n; i++) {
         const struct cluster_log_end *end = &leaders->ends[i];
-        struct disk_plan_replica told = {
-            {end->group, end->bytes, MAX(end->disk_bytes, end->bytes), end->spare_bytes, 0}, 0, SHARDS_MAX};
+        struct disk_plan_replica told = {.size = {.group = end->group,
+                                                  .bytes = end->bytes,
+                                                  .disk_bytes = end->disk_bytes,
+                                                  .spare_bytes = end->spare_bytes},
+                                         .shard = SHARDS_MAX};
         struct disk_plan_replica *local = bsearch(&told, plan->by_group, n_local, sizeof told, by_group);
 
         if (end->error == 0 && local == NULL) {
             plan->by_group[plan->n_replicas++] = told;
-        } else if (end->error == 0 && told.size.disk_bytes > local->size.disk_bytes) {
+        } else if (end->error == 0 && end->bytes > local->size.bytes) {
+            local->held_bytes = MIN(local->held_bytes, stored_part(end->disk_bytes, local->size.bytes, end->bytes));
             local->size = told.size;
         }
     }
@@ -269,7 +275,7 @@ int disk_plan_place(struct disk_plan *plan, const struct metadata_partition *p, 
         snprintf(m->text, sizeof m->text,
                  "with its %" PRIu64 " MiB the target would be %d%% full or more, counting copies under way and the "
                  "room for compaction: enlarge that disk, free space there, or add a disk",
-                 m->disk.bytes >> 20, WAL_LEVEL_WARN);
+                 replica != NULL ? (uint64_t)replica->size.disk_bytes >> 20 : 0, WAL_LEVEL_WARN);
         return ERR_NO_SPACE;
     }
     m->disk.shard = best;

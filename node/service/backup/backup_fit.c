@@ -40,8 +40,8 @@ static void compare_sizes(struct task *t)
         placement_begin_topic(round->plan.nodes, round->plan.n, NULL);
         for (uint32_t i = 0; i < topic->n_partitions && !topic->rules.without_backup; i++) {
             uint32_t nodes[METADATA_REPLICAS_MAX] = {0};
-            space_plan_place(&round->plan, group++, space_of_partition(l->base, &topic->partitions[i]), nodes,
-                             topic->replication);
+            uint64_t bytes = space_plan_stored_bytes(&round->plan, l->base, &topic->partitions[i]);
+            space_plan_place(&round->plan, group++, bytes, nodes, topic->replication);
         }
     }
     if (space_plan_fits(&round->plan, l->too_large)) {

@@ -143,6 +143,7 @@ bool backup_row_advance(const struct point *point, struct point_row *row, const 
     if (result->fresh) {
         next.log_start = result->log_start;
         next.live_bytes = result->live_bytes;
+        next.saved_bytes = result->saved_bytes;
     } else if (next.live_bytes != 0) { /* the reported log start may come from an entry that is not uploaded */
         next.live_bytes += result->bytes;
     }

@@ -5,7 +5,10 @@
 #include <string.h>
 #include <sys/param.h>
 
+#include "node/cluster/log_limits.h"
 #include "node/service/backup/backup_internal.h"
+#include "proto/base/mutant.h"
+#include "proto/base/stored_size.h"
 #include "raft/wal/wal.h"
 
 #define LIMIT_MAX_BYTES (UINT64_C(1) << 58) /* an unlimited log counts as this large, so that sums do not overflow */
@@ -54,6 +57,7 @@ static void shard_measured(struct task *t, void *op)
     log->limit_bytes = space->limit_bytes - MIN(space->limit_bytes, others_bytes);
     log->shares_with = shards_in_directory_of(t->service, shard);
     log->by_max_bytes = !space->by_disk;
+    log->compresses = cluster_log_compresses(service_cluster(t->service));
     report->pointers[shard] = log;
 }
 
@@ -160,12 +164,27 @@ void space_plan_init(struct space_plan *plan, const struct service *s, Cairn__Na
     for (uint32_t i = 0; i < plan->n && as_empty; i++) {
         plan->nodes[i] = (struct placement_node){plan->nodes[i].node, plan->nodes[i].rack, .alive = true};
     }
+    plan->compresses = n_reports > 0;
     for (size_t i = 0; i < n_reports; i++) {
         struct space_node *space = space_of_node(plan, reports[i]->node);
         if (space != NULL && reports[i]->n_logs <= SHARDS_MAX) {
             take_report(space, reports[i], fill_percent, as_empty);
         }
+        plan->compresses &= reports[i]->n_logs > 0 && reports[i]->logs[0]->compresses;
     }
+}
+
+uint64_t space_plan_stored_bytes(const struct space_plan *plan, const struct point *point,
+                                 const struct metadata_partition *p)
+{
+    const struct point_row *row = point_row(point, p->group);
+    uint64_t bytes = space_of_partition(point, p);
+
+    if (!plan->compresses || row == NULL || MUTANT(RESTORE_PLANS_PLAIN_SIZES)) {
+        return bytes;
+    }
+    return (uint64_t)stored_part((int64_t)bytes, (int64_t)(row->live_bytes - row->saved_bytes),
+                                 (int64_t)row->live_bytes);
 }
 
 /* What is planned for the log of @shard, and for those that take the same space. */

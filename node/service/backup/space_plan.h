@@ -34,6 +34,7 @@ struct space_plan {
         } logs[SHARDS_MAX];
     } space[METADATA_NODES_MAX];
     uint32_t n;
+    bool compresses; /* all logs that have reported do */
 };
 
 /* Each log may be filled to @fill_percent. With @as_empty, what the logs hold now does not count. */
@@ -51,5 +52,9 @@ static inline uint64_t space_of_partition(const struct point *point, const struc
 {
     return point_restore_bytes(point, p->group, p->topic->rules.once.window_ms != 0);
 }
+
+/* About what that takes in the end, in the logs of @plan. */
+uint64_t space_plan_stored_bytes(const struct space_plan *plan, const struct point *point,
+                                 const struct metadata_partition *p);
 
 #endif

@@ -75,7 +75,7 @@ static void moves_begun(struct service_move *m)
         if (m->moves[i].error == 0 || m->moves[i].error == ERR_UNKNOWN_OUTCOME) {
             decision.partitions++;
             decision.copies += copies;
-            decision.bytes += copies * (uint64_t)p->bytes;
+            decision.bytes += copies * (uint64_t)plan_copy_bytes(p);
         }
     }
     if (decision.partitions > 0) {

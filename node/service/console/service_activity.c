@@ -45,6 +45,7 @@ static void measured(struct partition_looks *l)
             if (item->leads) {
                 t->measured++;
                 t->bytes += item->bytes;
+                t->stored_bytes += item->stored_bytes;
                 t->remote_bytes += item->remote_bytes;
                 t->records += item->end - item->begin;
                 t->newest_ms = MAX(t->newest_ms, item->newest_ms);

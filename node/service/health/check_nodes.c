@@ -105,7 +105,7 @@ static void name_largest_topics(const struct check *c, uint32_t shards, struct c
         for (uint32_t k = 0; (shards >> i & 1) != 0 && k < shard->n_replicas; k++) {
             const struct metadata_partition *p = metadata_fsm_partition_of_group(m, shard->replicas[k].group);
             if (p != NULL) {
-                all[n++] = (struct topic_usage){p->topic, shard->replicas[k].bytes, 1};
+                all[n++] = (struct topic_usage){p->topic, shard->replicas[k].disk_bytes, 1};
             }
         }
     }

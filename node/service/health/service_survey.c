@@ -6,6 +6,7 @@
 
 #include "node/cluster/condition.h"
 #include "node/cluster/leaders.h"
+#include "node/cluster/log_limits.h"
 #include "node/control/losses.h"
 #include "node/control/recover.h"
 #include "node/control/reserve.h"
@@ -50,7 +51,6 @@ static void run_on_shard(struct shard *shard, struct shard_op *op)
     wal_space(shard_wal(shard), &space);
     part->kept_bytes = space.kept_bytes;
     wal_stats(shard_wal(shard), &part->wal);
-    part->freeable_bytes = space.own_dead_bytes;
     group_host_stats(shard_host(shard), &part->host);
     part->sizes = partition_sizes(shard, &part->n_sizes);
     if (part->n_sizes > 0) {
@@ -134,6 +134,7 @@ static void ask_shards(struct cluster_barrier *barrier, int error)
     struct service_survey *v = container_of(barrier, struct service_survey, barrier);
 
     v->stale = error != 0;
+    v->log_compresses = !v->service->ending && cluster_log_compresses(service_cluster(v->service));
     v->n_shards = v->service->ending ? 0 : service_shards(v->service);
     v->pending = v->n_shards + 1; /* one for this loop: answers may come inside the calls */
     for (uint32_t i = 0; i < v->n_shards; i++) {

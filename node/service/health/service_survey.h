@@ -49,8 +49,7 @@ struct survey_partition {
 struct survey_shard {
     struct shard_stats_op stats;
     struct wal_stats wal;
-    uint64_t freeable_bytes; /* wal_space.own_dead_bytes */
-    uint64_t kept_bytes;     /* see struct wal_space */
+    uint64_t kept_bytes; /* see struct wal_space */
     struct group_host_stats host;
     struct partition_size *sizes; /* of what the shard leads, sorted by group */
     uint32_t n_sizes;
@@ -74,6 +73,7 @@ struct service_survey {
     char distrust[ERRMSG_SIZE]; /* with @fresh: which node would refuse the certificate of which; empty: none */
     uint64_t throttle_bytes_per_s;
     bool throttle_spares_repairs;
+    bool log_compresses;
     uint32_t n_shards;
     struct survey_shard shards[SHARDS_MAX];
     struct cluster_log_ends traffic;

@@ -28,6 +28,7 @@ static int check_space(struct task *t, struct restore_forecast *f, struct space_
     uint64_t first_group = metadata_fsm_group_next(service_metadata(t->service));
     uint64_t group = first_group;
     uint64_t replicas = 0;
+    uint64_t saved_bytes = 0;
     char why[ERRMSG_SIZE];
 
     space_plan_init(plan, t->service, f->reports.nodes, f->reports.n, restore_fill_percent(f->spec), false);
@@ -36,11 +37,13 @@ static int check_space(struct task *t, struct restore_forecast *f, struct space_
         placement_begin_topic(plan->nodes, plan->n, NULL);
         for (uint32_t i = 0; i < topic->n_partitions; i++) {
             uint32_t nodes[METADATA_REPLICAS_MAX] = {0};
-            space_plan_place(plan, group++, space_of_partition(f->saved->point, &topic->partitions[i]), nodes,
-                             replication);
+            uint64_t bytes = space_plan_stored_bytes(plan, f->saved->point, &topic->partitions[i]);
+            space_plan_place(plan, group++, bytes, nodes, replication);
+            saved_bytes += (space_of_partition(f->saved->point, &topic->partitions[i]) - bytes) * replication;
             replicas += replication;
         }
     }
+    f->spec->saved_bytes = saved_bytes;
     if (!space_plan_fits(plan, why)) {
         (void)snprintf(f->space.text, sizeof f->space.text,
                        "%s, because a restore stops at %u %% of the limit: add disk space or nodes, or restore fewer "

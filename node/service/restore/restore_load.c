@@ -12,11 +12,13 @@
 #include "proto/base/mutant.h"
 
 #define BLOCK_OVERHEAD_BYTES 1024 /* what a block costs in memory beside its bytes */
+#define ROOM_POLL_MS 20
 
 struct load_replica {
     struct partition_import import;
     struct partition_import_op start; /* start.import NULL: it was not submitted */
     uint32_t checksum;                /* of the segments that the leader has found beyond its cut */
+    uint64_t n_blocks;                /* that were read */
     bool handed_back;                 /* to node/control */
 };
 
@@ -28,12 +30,17 @@ struct load {
     size_t n_replicas;
     struct point *point; /* once all blocks are read */
     size_t n_searched;   /* of the replicas: for these segments */
+    struct list writes;  /* struct block_write, in the order in which they were read */
+    bool is_polling;     /* for those that wait for room */
 };
 
 /* A child of the round, for each block that a shard is writing. */
 struct block_write {
     struct partition_import_op op;
     struct object_name object;
+    struct task *task;
+    struct list link;
+    bool awaits_room;
 };
 
 static void close_reader(struct task_op *reading)
@@ -211,11 +218,41 @@ static int choose_groups(void *task, struct point_reader *reader, const struct p
     return 0;
 }
 
+static task_cb block_written;
+
+static void submit_block(struct block_write *write)
+{
+    write->awaits_room = false;
+    task_on_shard(write->task, write->op.import->log.group, &write->op.op, block_written);
+}
+
+static void submit_waiting_blocks(struct task *t, void *data)
+{
+    struct load *load = t->state;
+
+    load->is_polling = false;
+    list_for_each (pos, &load->writes) {
+        struct block_write *write = list_entry(pos, struct block_write, link);
+        if (write->awaits_room) {
+            submit_block(write);
+        }
+    }
+}
+
+/* Blocks arrive with their plain size, and faster than the cleaner packs them. Those that wait stop the reader. */
 static void block_written(struct task *t, void *data)
 {
-    const struct block_write *write = t->state;
+    struct block_write *write = t->state;
     struct load *load = t->parent->state;
 
+    if (write->op.error == ERR_BUSY && !MUTANT(RESTORE_FAILS_WHILE_PACKING)) {
+        write->awaits_room = true;
+        if (!load->is_polling) {
+            load->is_polling = true;
+            task_sleep(t->parent, ROOM_POLL_MS, submit_waiting_blocks, NULL);
+        }
+        return;
+    }
     ((struct restore_work *)job_state(t))->bytes += write->op.written_bytes;
     if (write->op.error != 0) {
         import_failed(t, &write->op, &write->object);
@@ -226,6 +263,11 @@ static void block_written(struct task *t, void *data)
     task_finish(t);
 }
 
+static void block_write_stop(struct task *t)
+{
+    list_remove(&((struct block_write *)t->state)->link);
+}
+
 static void block_write_free(struct task *t)
 {
     buf_release(((struct block_write *)t->state)->op.buf);
@@ -233,22 +275,27 @@ static void block_write_free(struct task *t)
 
 static int write_block(void *task, const struct point_reader_block *block)
 {
-    static const struct task_kind kind = {.size = sizeof(struct block_write), .free = block_write_free};
+    static const struct task_kind kind = {sizeof(struct block_write), .stop = block_write_stop,
+                                          .free = block_write_free};
+    struct load *load = ((struct task *)task)->state;
     struct task *t = task_spawn(task, &kind, NULL);
 
     if (t == NULL) {
         return ERR_NOMEM;
     }
     struct block_write *write = t->state;
+    write->task = t;
+    list_push_back(&load->writes, &write->link);
     write->object = *block->object;
     write->op.op.run = partition_import_run;
     write->op.import = block->group;
+    write->op.number = container_of(write->op.import, struct load_replica, import)->n_blocks++;
     write->op.buf = buf_acquire(block->buf);
     write->op.bytes = block->bytes;
     write->op.block = *block->info;
     write->op.block.sha256 = (ProtobufCBinaryData){0};
-    point_reader_hold(((struct load *)t->parent->state)->reader, (int64_t)block->info->size + BLOCK_OVERHEAD_BYTES);
-    task_on_shard(t, write->op.import->log.group, &write->op.op, block_written);
+    point_reader_hold(load->reader, (int64_t)block->info->size + BLOCK_OVERHEAD_BYTES);
+    submit_block(write);
     return 0;
 }
 
@@ -270,6 +317,7 @@ static void write_blocks(struct task *t)
     struct restore_work *w = job_state(t);
     struct load *load = t->state;
 
+    list_init(&load->writes);
     load->reader =
         point_reader_open(&w->source, shards_pool(cluster_shards(service_cluster(t->service))), &w->point, &ops, t);
     if (load->reader == NULL) {

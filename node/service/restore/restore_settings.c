@@ -374,7 +374,7 @@ static struct space_plan *current_plan(const struct restore_step *step)
             metadata_fsm_partition_of_group(step->saved->metadata, job->source_groups[i]);
         for (uint32_t r = 0; p != NULL && source != NULL && r < p->n_replicas; r++) {
             space_plan_add(&placement->plan, p->replicas[r].node, p->group,
-                           (int64_t)space_of_partition(step->saved->point, source));
+                           (int64_t)space_plan_stored_bytes(&placement->plan, step->saved->point, source));
         }
     }
     return &placement->plan;
@@ -388,13 +388,13 @@ static void avoid_full_logs(const struct restore_step *step, const struct metada
     struct space_plan *plan = current_plan(step);
 
     for (uint32_t i = 0; i < t->n_partitions; i++) {
-        space_plan_place(plan, first_group + i, space_of_partition(step->saved->point, &t->partitions[i]),
+        space_plan_place(plan, first_group + i, space_plan_stored_bytes(plan, step->saved->point, &t->partitions[i]),
                          create->partitions[i]->nodes, (uint32_t)create->partitions[i]->n_nodes);
     }
     for (uint32_t i = 0; i < t->n_partitions; i++) { /* they count once the topic exists */
         for (size_t r = 0; r < create->partitions[i]->n_nodes; r++) {
             space_plan_add(plan, create->partitions[i]->nodes[r], first_group + i,
-                           -(int64_t)space_of_partition(step->saved->point, &t->partitions[i]));
+                           -(int64_t)space_plan_stored_bytes(plan, step->saved->point, &t->partitions[i]));
         }
     }
 }

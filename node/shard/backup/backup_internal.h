@@ -17,7 +17,7 @@ struct backup_shard;
 struct point_tier backup_tier_of(const struct replica *replica);
 /* Adds the partition's segments to @tier's keys and homes, and to @uses. Errors: ERR_NOMEM. */
 int backup_note_keys(const struct replica *replica, struct point_tier *tier, struct key_uses *uses) MUST_USE;
-/* Sets the log start and the live bytes in the @report of a partition. */
+/* Sets the log start and the sizes in the @report of a partition. */
 struct report;
 void backup_note_live_range(const struct replica *replica, struct report *report);
 
@@ -28,8 +28,9 @@ struct report {
     uint64_t group;
     uint64_t lead_term;
     uint64_t index;
-    int64_t log_start; /* these two as in struct point_row */
+    int64_t log_start; /* these three as in struct point_row */
     uint64_t live_bytes;
+    uint64_t saved_bytes;
 };
 
 struct reports {

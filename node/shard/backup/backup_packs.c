@@ -29,8 +29,9 @@ struct pack_item {
     uint64_t group;
     uint64_t last;
     uint64_t estimate_bytes;
-    int64_t log_start; /* these two were reported with @last */
+    int64_t log_start; /* these three were reported with @last */
     uint64_t live_bytes;
+    uint64_t saved_bytes;
     struct full_copy copy; /* a new one, which ends at @start */
     struct progress start;
     struct progress end; /* once it has been read */
@@ -110,8 +111,11 @@ static void plan(struct packs *p, const Cairn__Backup__Order *order, const Cairn
         }
         item.start = (struct progress){row->index, row->term, 0};
     }
-    item.log_start = report != NULL ? report->log_start : 0;
-    item.live_bytes = report != NULL ? report->live_bytes : 0;
+    if (report != NULL) {
+        item.log_start = report->log_start;
+        item.live_bytes = report->live_bytes;
+        item.saved_bytes = report->saved_bytes;
+    }
     item.end = item.start;
     item.estimate_bytes = group_export_entries_bytes(g, item.last - item.start.index);
     p->items[p->n_items++] = item;
@@ -402,6 +406,7 @@ static Cairn__Backup__ResultRow *encode_row(const struct packs *p, size_t i, str
     out->row.fresh = stored.index == p->items[i].last;
     out->row.log_start = p->items[i].log_start;
     out->row.live_bytes = p->items[i].live_bytes;
+    out->row.saved_bytes = p->items[i].saved_bytes;
     out->row.copy = full_copy_encode(&p->items[i].copy, &out->copy);
     return &out->row;
 }

@@ -6,6 +6,7 @@
 #include "node/fsm/partition/partition_tier.h"
 #include "node/shard/backup/backup_internal.h"
 #include "node/shard/partition/partition_internal.h"
+#include "node/shard/partition/partition_lag.h"
 #include "node/shard/tier/tier.h"
 #include "proto/native/merge.h"
 
@@ -95,6 +96,10 @@ void backup_note_live_range(const struct replica *replica, struct report *report
     report->log_start = partition_fsm_marks(p->fsm)->end == 0 ? partition_fsm_log_start(p->fsm) : 0;
     report->live_bytes = (uint64_t)batch_index_bytes(&p->index) + (entries + 1) * ENTRY_HEADER_SIZE +
                          group_export_entries_bytes(replica->group, report->index - info.applied);
+    struct replica_size size = replica_size_of(replica->shard, replica->id);
+    if (size.saved_bytes > 0) {
+        report->saved_bytes = report->live_bytes - MIN(report->live_bytes, (uint64_t)size.disk_bytes);
+    }
 }
 
 static void fill(const struct replica *replica, int64_t offset, struct page *page, Cairn__Backup__Answer *answer)

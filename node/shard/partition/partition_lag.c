@@ -4,6 +4,7 @@
 #include <sys/param.h>
 
 #include "node/shard/partition/partition_internal.h"
+#include "proto/base/stored_size.h"
 #include "node/shard/partition/partition_tiered.h"
 #include "raft/env/env_progress.h"
 
@@ -211,16 +212,29 @@ static void read_bucket(struct segment_waiter *waiter, int status)
     finish(lag, p == NULL ? ERR_UNKNOWN_TOPIC : 0);
 }
 
+static int64_t saved_bytes(const struct partition *p)
+{
+    const struct batch_index *index = &p->index;
+    size_t first = batch_index_log_begin(index);
+    int64_t bytes = batch_index_bytes(index);
+    int64_t log_bytes = first < index->n ? MIN(index->bytes - index->parts[first].bytes_before, bytes) : 0;
+
+    return (int64_t)group_saved_bytes(p->replica.group, (uint64_t)log_bytes, (uint64_t)(bytes - log_bytes));
+}
+
 /* @features: what they have told of @p. */
 static struct replica_size size_of(const struct partition *p, const struct partition_size *features)
 {
     int64_t bytes = batch_index_bytes(&p->index);
-    int64_t overhead_bytes = (int64_t)group_overhead_bytes(p->replica.group) + features->once.disk_bytes;
+    int64_t plain_bytes = bytes + (int64_t)group_overhead_bytes(p->replica.group) + features->once.disk_bytes;
     int64_t uploaded_bytes = p->settings.tier.enabled ? MAX(bytes - features->tier.lag_bytes, 0) : 0;
-    struct replica_size size = {p->replica.id, bytes, bytes + overhead_bytes, compactor_spare_bytes(p), 0};
+    struct replica_size size = {.group = p->replica.id, .bytes = bytes, .spare_bytes = compactor_spare_bytes(p)};
 
+    size.saved_bytes = MIN(saved_bytes(p), plain_bytes);
+    size.disk_bytes = plain_bytes - size.saved_bytes;
     if (!p->settings.topic_deleted) {
-        size.required_bytes = size.disk_bytes - uploaded_bytes;
+        size.plain_bytes = plain_bytes - uploaded_bytes;
+        size.required_bytes = stored_part(size.plain_bytes, size.disk_bytes, plain_bytes);
     }
     return size;
 }
@@ -367,8 +381,10 @@ struct partition_size *partition_sizes(struct shard *shard, uint32_t *n)
             size->n_aborted = follow_aborted(p->fsm, aborted);
             aborted += size->n_aborted;
             FEATURES_TELL(describe, p, size);
-            size->disk_bytes = (uint64_t)size_of(p, size).disk_bytes;
-            size->spare_bytes = (uint64_t)compactor_spare_bytes(p);
+            struct replica_size replica = size_of(p, size);
+            size->disk_bytes = replica.disk_bytes;
+            size->saved_bytes = replica.saved_bytes;
+            size->spare_bytes = replica.spare_bytes;
             size->sustained = sustained_rates(p->sustained, (int64_t)env_now_ms(shard->env));
             if (r->ready) {
                 size->traffic = traffic_rates(&p->traffic, (int64_t)env_now_ms(shard->env));

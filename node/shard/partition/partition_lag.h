@@ -81,8 +81,9 @@ struct partition_size {
     struct tier_figures tier;
     struct traffic_rates traffic; /* zero until the leader is ready */
     struct sustained_rates sustained;
-    uint64_t disk_bytes; /* of all that it has in the log */
-    uint64_t spare_bytes; /* see struct replica_size */
+    int64_t disk_bytes; /* these three: struct replica_size */
+    int64_t saved_bytes;
+    int64_t spare_bytes;
     struct heavy_key *keys;       /* in: room for HEAVY_KEYS, or NULL */
     uint32_t n_keys;
     float top_key_share;
@@ -101,9 +102,11 @@ struct partition_size *partition_sizes(struct shard *shard, uint32_t *n);
 struct replica_size {
     uint64_t group;
     int64_t bytes;       /* of the record batches */
-    int64_t disk_bytes;  /* of all that it has in the log */
+    int64_t disk_bytes;  /* of all that it has in the log, as that is stored */
     int64_t spare_bytes; /* that its log keeps free, to compact it */
     int64_t required_bytes; /* of @disk_bytes: a log that is short of space gives up deleted and tiered records */
+    int64_t saved_bytes;    /* by which packing has lowered @disk_bytes */
+    int64_t plain_bytes;    /* @required_bytes before packing, which is how a copy gets them */
 };
 struct replica_size *replica_sizes(struct shard *shard, uint32_t *n);
 struct replica_size replica_size_of(struct shard *shard, uint64_t group); /* zeroed: it is no partition of @shard */

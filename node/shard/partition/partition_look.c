@@ -4,6 +4,7 @@
 #include <sys/param.h>
 
 #include "node/shard/partition/partition_internal.h"
+#include "node/shard/partition/partition_lag.h"
 #include "node/shard/partition/partition_tiered.h"
 #include "raft/env/env_progress.h"
 
@@ -64,6 +65,7 @@ static void look(const struct partition *p, const struct partition_looks *l, str
 
     has_records = start < end && partition_span_at(p, partition_fsm_high_watermark(p->fsm) - 1, &span);
     out->bytes = batch_index_bytes(index);
+    out->stored_bytes = replica_size_of(p->replica.shard, p->replica.id).disk_bytes;
     out->remote_bytes = partition_tier_usage(index, p->fsm).remote_bytes;
     out->newest_ms = has_records ? span.summary.last_ms : -1;
     out->end = MIN(end, l->end);

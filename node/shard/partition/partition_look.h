@@ -12,6 +12,7 @@ struct partition_look {
     uint64_t recent_records;
     bool leads;             /* only then the rest is set */
     int64_t bytes;
+    int64_t stored_bytes; /* replica_size.disk_bytes */
     int64_t remote_bytes;
     int64_t newest_ms; /* when the newest batch was appended; -1: there is none */
     int64_t begin;     /* the offsets that were asked for, as far as the partition has them */

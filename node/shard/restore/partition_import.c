@@ -12,6 +12,9 @@
 #include "node/shard/replica.h"
 #include "proto/base/mutant.h"
 #include "proto/record/record_marker.h"
+#include "raft/wal/wal_format.h"
+
+#define FULL_WAIT_MS 10000
 
 int import_pair_compare(const void *a, const void *b)
 {
@@ -45,13 +48,38 @@ static int begin(struct shard *shard, struct partition_import *import)
 
 /* ---- the source's entries ---- */
 
-static bool is_nearly_full(struct shard *shard, const struct import_job *job)
+/* Errors: ERR_BUSY, ERR_NO_SPACE. */
+static int reserve_block(struct shard *shard, const struct partition_import_op *op)
 {
+    uint64_t headers_bytes = (uint64_t)op->block.entries * sizeof(struct wal_disk_record);
     struct wal_space space;
 
     wal_space(shard_wal(shard), &space);
-    uint64_t live_bytes = space.used_bytes - MIN(space.dead_bytes, space.used_bytes);
-    return wal_is_full(shard_wal(shard)) || live_bytes > space.limit_bytes / 100 * job->fill_percent;
+    if (wal_live_bytes(&space) + space.reserved_bytes > wal_level_bytes(&space, op->import->job->fill_percent)) {
+        return ERR_NO_SPACE;
+    }
+    return wal_reserve(shard_wal(shard), WAL_FOR_BULK, op->block.size + headers_bytes);
+}
+
+/* The log learns what packing will save only after it has written the blocks. So a lack of space counts only if it
+ * lasts. Errors: ERR_BUSY, ERR_NO_SPACE. */
+static int admit_block(struct shard *shard, const struct partition_import_op *op)
+{
+    struct partition_import *import = op->import;
+    uint64_t now_ms = env_now_ms(shard_env(shard));
+
+    if (op->number != import->n_blocks) {
+        return ERR_BUSY;
+    }
+    int rv = reserve_block(shard, op);
+    if (rv != ERR_NO_SPACE) {
+        import->full_until_ms = 0;
+        return rv;
+    }
+    if (import->full_until_ms == 0) {
+        import->full_until_ms = now_ms + FULL_WAIT_MS;
+    }
+    return now_ms < import->full_until_ms ? ERR_BUSY : ERR_NO_SPACE;
 }
 
 static int end_skipping(struct partition_import *import)
@@ -417,7 +445,8 @@ static int write_out(struct shard *shard, struct partition_import_op *op)
         return rv;
     }
     if (op->buf != NULL) {
-        rv = is_nearly_full(shard, import->job) ? ERR_NO_SPACE : add_block(import, op);
+        import->n_blocks++;
+        rv = add_block(import, op);
     } else {
         rv = add_ending(import);
         partition_import_close(import);
@@ -429,13 +458,20 @@ void partition_import_run(struct shard *shard, struct shard_op *shard_op)
 {
     struct partition_import_op *op = container_of(shard_op, struct partition_import_op, op);
     struct partition_import *import = op->import;
+    int rv = import->error;
 
     op->error = 0;
-    if (import->error == 0) {
-        import->error = write_out(shard, op);
+    if (rv == 0 && op->buf != NULL) {
+        rv = admit_block(shard, op);
     }
-    if (import->error != 0) {
-        op->error = import->error;
+    if (rv == 0) {
+        rv = write_out(shard, op);
+    }
+    if (rv != ERR_BUSY) {
+        import->error = rv;
+    }
+    if (rv != 0) {
+        op->error = rv;
         shard_op_complete(shard_op);
     }
 }

@@ -55,18 +55,22 @@ struct partition_import {
     struct block_replay replay; /* finds the open transactions, and proves that the entries can be applied */
     struct batch_index index;   /* of the batches that were written */
     bool is_state_partial;      /* the scratch state lacks the values of once.by or an extract, so it is no snapshot */
+    uint64_t n_blocks;          /* that were added */
+    uint64_t full_until_ms;     /* the next block has no space, and fails at this time; 0: it has not lacked any */
     int error;                  /* later ops fail with it too */
 };
 void partition_import_close(struct partition_import *import);
 
-/* Done when its writes are durable. Errors: ERR_NO_SPACE the log is nearly full; ERR_MALFORMED, ERR_CORRUPT,
- * ERR_VERSION, ERR_EXISTS, ERR_NOMEM, ERR_SHUTDOWN. */
+/* Done when its writes are durable. Errors: ERR_BUSY this block or an earlier one has to wait for the cleaner, so
+ * submit it again later; ERR_NO_SPACE the log is nearly full; ERR_MALFORMED, ERR_CORRUPT, ERR_VERSION, ERR_EXISTS,
+ * ERR_NOMEM, ERR_SHUTDOWN. */
 struct partition_import_op {
     struct shard_op op;
     struct partition_import *import;
     struct buf *buf;            /* NULL: there are no more blocks, so finish and start the replica */
     const uint8_t *bytes;       /* in @buf */
     Cairn__Bucket__Block block; /* without its hash */
+    uint64_t number;            /* of the block in its import, from 0 */
     uint64_t written_bytes;     /* of the block */
     int error;
 };

@@ -113,6 +113,7 @@ cairn_test(sim_absence SOURCES service/sim_absence.c LIBS queue_calls)
 cairn_test(sim_replay SOURCES service/sim_replay.c LIBS queue_calls)
 cairn_test(test_evacuation_plan SOURCES service/test_evacuation_plan.c LIBS cairn_test_door)
 cairn_test(test_healing SOURCES service/test_healing.c LIBS queue_calls)
+cairn_test(test_stored_sizes SOURCES service/test_stored_sizes.c LIBS queue_calls)
 cairn_test(test_default_replicas SOURCES service/test_default_replicas.c LIBS queue_calls)
 cairn_test(sim_harm SOURCES service/sim_harm.c LIBS queue_calls)
 cairn_test(sim_deadlines SOURCES service/sim_deadlines.c LIBS queue_calls)
@@ -136,7 +137,7 @@ cairn_label(heavy test_kafka_retention test_kafka_retention_days test_kafka_bulk
             test_tier_life sim_access sim_replay sim_space test_backup test_backup_verify test_conn test_control_formation
             test_control_large test_control_leaders test_control_members test_control_topics test_copy_space
             test_disk_space test_failed_disk test_group_status test_job_cancel test_move_plan test_schedule
-            test_tier_write test_upgrade sim_worker sim_harm test_healing test_default_replicas)
+            test_tier_write test_upgrade sim_worker sim_harm test_healing test_default_replicas test_stored_sizes)
 cairn_label(full test_kafka_retention_days)
 if(CAIRN_SANITIZE) # quick only without sanitizers
     cairn_label(heavy test_alert_week test_sessions)

@@ -939,7 +939,7 @@ static void auto_is_printed_as_auto_and_can_be_overridden(void **state)
     snprintf(data_dir, sizeof data_dir, "--data.dir=%s/new", f->dir);
     write_text(f, "log.max.bytes = auto\nmemory.max.bytes = auto\n");
     assert_loads(f, FLAGS("--print-config", data_dir), NULL);
-    assert_int_equal(f->config.log_max_bytes >> 20, ((uint64_t)disk.f_blocks * disk.f_frsize / 5 * 4) >> 20);
+    assert_int_equal(f->config.log_max_bytes >> 20, ((uint64_t)disk.f_blocks * disk.f_frsize * 95 / 100) >> 20);
     char *text = printed(&f->config);
     assert_non_null(strstr(text, "\nlog.max.bytes = auto\n"));
     assert_non_null(strstr(text, "\nmemory.max.bytes = auto\n"));

@@ -178,7 +178,7 @@ static void empty_mount_points_do_not_make_a_new_node(void **state)
 
 static void auto_counts_a_file_system_once(void **state)
 {
-    uint64_t half = machine_file_system_bytes(".") / 5 * 4 / 2 >> 20 << 20;
+    uint64_t half = machine_file_system_bytes(".") * 95 / 100 / 2 >> 20 << 20;
 
     assert_loads(FLAGS("--data.dir=c", "--log.dirs=a,b", "--log.max.bytes=auto", "--log.reserve.bytes=1M",
                        "--log.file.bytes=8M"));

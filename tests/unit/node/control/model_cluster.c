@@ -151,13 +151,13 @@ void model_measure(void)
 {
     for (size_t i = 0; i < model.n_nodes; i++) {
         ModelNode *n = model.nodes[i];
-        n->log_bytes = n->log_dead_bytes + n->log_deleted_bytes + n->log_fragmented_bytes;
+        n->log_bytes = n->log_dead_bytes + n->log_deleted_bytes;
     }
     for (size_t i = 0; i < model.n_partitions; i++) {
         ModelPartition *p = model.partitions[i];
         p->leader_node = p->replicas[0];
         for (size_t r = 0; r < p->n_replicas; r++) {
-            nodes[p->replicas[r]].log_bytes += (int64_t)p->bytes;
+            nodes[p->replicas[r]].log_bytes += (int64_t)(p->bytes - p->saved_bytes);
         }
     }
 }

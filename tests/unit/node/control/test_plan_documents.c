@@ -236,6 +236,30 @@ static void a_removal_must_fit_into_the_rack(void **state)
     assert_int_equal(model_count(plan, "unmet"), 1); /* the deleted topics are purged */
 }
 
+/* Six nodes have 12 replicas each, which take 540 GB, and would take four times as much without packing. */
+static void packed_replicas_need_their_stored_size_and_send_their_plain_size(void **state)
+{
+    const struct plan_params removal = {.removed = (uint32_t[]){4}, .n_removed = 1, .throttle = GB};
+
+    model_begin(1);
+    for (unsigned i = 0; i < 6; i++) {
+        model_add_node("", LOG_BYTES);
+    }
+    add_topic(24, 3, 180 * GB);
+    for (size_t i = 0; i < model.n_partitions; i++) {
+        model.partitions[i]->disk_bytes = 45 * GB;
+        model.partitions[i]->saved_bytes = 135 * GB;
+    }
+    model.log_compresses = true;
+    const json_t *plan = model_plan(removal);
+    assert_int_equal(model_count(plan, "obstacles"), 0);
+    assert_int_equal(model_number(plan, "bytes"), 12 * 180 * GB);
+    assert_true(model_number(plan, "seconds") >= 12 * 180 / 6);
+
+    model.log_compresses = false;
+    assert_true(model_count(model_plan(removal), "obstacles") > 0);
+}
+
 static void the_replicas_of_a_dead_node_may_fill_an_empty_one(void **state)
 {
     const uint32_t node = 3;
@@ -578,6 +602,7 @@ int main(int argc, char **argv)
         cmocka_unit_test(a_replay_moves_leaders_and_copies_nothing),
         cmocka_unit_test(only_an_operator_starts_copies_for_the_spread_of_topics),
         cmocka_unit_test(a_removal_must_fit_into_the_rack),
+        cmocka_unit_test(packed_replicas_need_their_stored_size_and_send_their_plain_size),
         cmocka_unit_test(the_replicas_of_a_dead_node_may_fill_an_empty_one),
         cmocka_unit_test(the_replicas_of_a_dead_node_fill_survivors_only_to_the_limit),
         cmocka_unit_test(healing_gives_the_room_to_the_partitions_most_at_risk),

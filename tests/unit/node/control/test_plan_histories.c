@@ -285,22 +285,18 @@ static void every_history_keeps_racks_room_and_spread(void **state)
     assert_true(seen.unfinished <= seen.rebalances / 10 + 1);
 }
 
-/* A node's figures after a plan are never quite those that it predicted: replicas that leave fragment their files, and
- * a copy has another overhead than its source. */
+/* A node's figures after a plan are never quite those that it predicted: a copy has another overhead than its
+ * source. */
 static size_t moves_with_other_figures(void)
 {
     model_measure();
     for (size_t i = 0; i < model.n_nodes; i++) {
         ModelNode *n = model.nodes[i];
-        n->log_fragmented_bytes = n->log_bytes / 100 * model_draw(0, 15);
-        n->log_bytes += n->log_fragmented_bytes + (n->log_bytes / 1000 * ((int64_t)model_draw(0, 60) - 30));
+        n->log_bytes += n->log_bytes / 1000 * ((int64_t)model_draw(0, 60) - 30);
     }
     json_t *plan = document_plan(&model, &(struct plan_params){.goals = PLAN_ALL});
     size_t moves = model_count(plan, "moves");
     json_decref(plan);
-    for (size_t i = 0; i < model.n_nodes; i++) {
-        model.nodes[i]->log_fragmented_bytes = 0;
-    }
     return moves;
 }
 

@@ -34,7 +34,7 @@ static int setup_disks(void **state)
     d.log_dirs[0] = (struct cluster_log_dir){.path = LARGE};
     d.log_dirs[1] = (struct cluster_log_dir){.path = SMALL};
     d.log_dir_sizes_bytes[0] = 100 * MIB;
-    d.log_dir_sizes_bytes[1] = 20 * MIB;
+    d.log_dir_sizes_bytes[1] = 17 * MIB; /* its limit is 16 MiB */
     door_open(&d, 3);
     admin = door_connect_admin(&d, 1);
     return 0;
@@ -202,7 +202,7 @@ static void an_enlarged_disk_gets_its_part_of_a_size_back_without_filling_the_ot
     d.log_max_bytes = 60 * MIB;
     door_start(&d, MOVER);
     door_run(&d, 5000);
-    assert_int_equal(limit_of(0), 40 * MIB);
+    assert_int_equal(limit_of(0), 43 * MIB);
     sim_node_set_dir_size(d.nodes[MOVER - 1].machine, SMALL, 100 * MIB);
     door_run(&d, 5000);
     assert_in_range(limit_of(0), 32 * MIB, 39 * MIB);

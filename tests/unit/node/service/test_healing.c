@@ -14,13 +14,6 @@
 #define LOST 4
 #define NOISE_PERCENT 2 /* retention deletes in steps */
 
-/* For logs that are so full that they would not bear the producers for long even without a fault. */
-#define IDLE_UNTIL(condition)                                                                                          \
-    for (unsigned waited_s = 0; !(condition); waited_s++) {                                                            \
-        assert_true(waited_s < PATIENCE_S);                                                                            \
-        door_run(&d, 1000);                                                                                            \
-    }
-
 static uint64_t seed = 1;
 
 static void begin(unsigned nodes, uint64_t percent)
@@ -157,30 +150,12 @@ static void a_move_that_waits_for_room_does_not_hold_up_healing(void **state)
 
 /* ---- the prediction ---- */
 
-static Cairn__Native__SurveyResponse *survey_all(void)
-{
-    const ProtobufCMessageDescriptor *kind = &cairn__native__survey_response__descriptor;
-    Cairn__Native__SurveyRequest m = CAIRN__NATIVE__SURVEY_REQUEST__INIT;
-
-    m.partitions = true;
-    m.whole = true;
-    Cairn__Native__SurveyResponse *whole = ask_node(1, CALL_SURVEY, &m, kind);
-    merge_survey_begin(whole);
-    m.whole = false;
-    for (unsigned id = 2; id <= d.n; id++) {
-        Cairn__Native__SurveyResponse *part = ask_node(id, CALL_SURVEY, &m, kind);
-        assert_true(merge_survey(whole, whole->nodes[id - 1], part, ""));
-        message_free(part);
-    }
-    return whole;
-}
-
 /* In logs of so few files, the dead bytes that the cleaner leaves vary by more than 5 %. */
 static uint64_t live_percent(unsigned id)
 {
     Cairn__Native__SurveyRequest m = CAIRN__NATIVE__SURVEY_REQUEST__INIT;
     Cairn__Native__SurveyResponse *r = ask_node(id, CALL_SURVEY, &m, &cairn__native__survey_response__descriptor);
-    uint64_t percent = (r->log_bytes - r->log_dead_bytes - r->log_fragmented_bytes) * 100 / r->log_bytes_max;
+    uint64_t percent = (r->log_bytes - r->log_dead_bytes) * 100 / r->log_bytes_max;
 
     message_free(r);
     return percent;
@@ -201,7 +176,7 @@ static void predict_kill_and_compare(uint64_t percent, bool fits)
     assert_true(abs((int)replicas_on(LOST) - (int)loss->without_room) <= (fits ? 0 : 3)); /* one for each survivor */
     for (unsigned id = 1; id < LOST; id++) {
         const struct plan_node *n = &loss->plan.nodes[id - 1];
-        uint64_t predicted = (uint64_t)((n->log_bytes - n->fragmented_bytes) * 100 / n->log_bytes_max);
+        uint64_t predicted = (uint64_t)(n->log_bytes * 100 / n->log_bytes_max);
         assert_in_range(live_percent(id), predicted - 5, predicted + 5);
     }
     node_loss_free(loss);

@@ -146,7 +146,6 @@ static void vary_logs(struct survey_shard *shard)
     for (uint32_t i = 0; i < s->n_rotten_groups; i++) {
         s->rotten_groups[i] = some_group(shard);
     }
-    shard->freeable_bytes %= s->log_dead_bytes + 1;
 }
 
 static void vary_schedules(struct survey_shard *shard)
