@@ -26,10 +26,14 @@ def thread_seconds(pid):
 
 def disk_read_bytes(pids):
     """What these processes have requested from a disk. Reads from the page cache do not count."""
+    return disk_bytes(pids, "read_bytes")
+
+
+def disk_bytes(pids, counter):
     total = 0
     for pid in pids:
         with open("/proc/%d/io" % pid) as f:
-            total += int(dict(line.split() for line in f)["read_bytes:"])
+            total += int(dict(line.split() for line in f)[counter + ":"])
     return total
 
 
