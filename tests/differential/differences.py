@@ -80,7 +80,10 @@ DELIBERATE = {
         "cluster_defaults: DescribeConfigs of overrides when */cleanup.policy/value:  -> compact",
         "cluster_defaults: DescribeConfigs of overrides when */cleanup.policy/synonyms: *=compact from 1*",
     ],
-    "It begins at the earliest offset": ["describing_configs: */share.auto.offset.reset/*: latest -> earliest"],
+    "It begins at the earliest offset": [
+        "describing_configs: */share.auto.offset.reset/value: latest -> earliest",
+        "describing_configs: */share.auto.offset.reset/synonyms: *=latest from 5* -> *=earliest from 5*",
+    ],
     "Kafka reports null until it is set": ["describing_configs: */log.retention.ms/value: null -> 604800000"],
     "`remote.storage.enable` has a default for all topics": [
         "describing_configs: DescribeConfigs all of a topic/*/remote.storage.enable/synonyms: *"

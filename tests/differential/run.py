@@ -14,6 +14,7 @@ sys.path += [str(HERE.parent / "integration"), str(HERE.parent / "bench")]
 
 import servers  # noqa: E402
 import versus  # noqa: E402
+from cases_defaults import table_faults  # noqa: E402
 from cluster import TestFailure, say  # noqa: E402
 from codec import load_definitions  # noqa: E402
 from differences import DELIBERATE  # noqa: E402
@@ -96,7 +97,8 @@ def main():
             args.kafka_answers.write_text(json.dumps(kafka, indent=1))
     cairn = answers_of(servers.cairn(str(pathlib.Path(args.build_dir).resolve())), definitions)
 
-    faults = missing_words(kafka.pop(MESSAGES), cairn.pop(MESSAGES)) + judge(kafka, cairn)
+    faults = list(table_faults(kafka, cairn))
+    faults += missing_words(kafka.pop(MESSAGES), cairn.pop(MESSAGES)) + judge(kafka, cairn)
     asked = {title.split()[1] for title in cairn}
     names = {d["apiKey"]: name.removesuffix("Request") for name, d in definitions.items() if d["type"] == "request"}
     offered = {names[int(key)] for key in cairn["handshakes: ApiVersions the list"]["api_keys"]}

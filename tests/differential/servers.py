@@ -11,6 +11,7 @@ from locked import Locked
 
 ADMIN, VIEWER, NOBODY = USERS = "admin", "viewer", "nobody"
 PASSWORD = "correct-horse"
+RETENTION_CHECK_MS = 1000
 JVM = ["-Xmx512m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1"]
 
 
@@ -40,6 +41,8 @@ def kafka_config(directory, address, controller):
         "group.consumer.assignor.offload.enable": "false",
         "group.share.assignor.offload.enable": "false",
         "log.cleaner.dedupe.buffer.size": 8 << 20,
+        "log.retention.check.interval.ms": RETENTION_CHECK_MS,
+        "log.initial.task.delay.ms": 0,
         "offsets.topic.replication.factor": 1,
         "offsets.topic.num.partitions": 1,
     }
@@ -83,6 +86,7 @@ def cairn(build_dir):
     """Yields the node's address."""
     with Locked(build_dir) as cluster:
         cluster.config["topic.default.partitions"] = 1
+        cluster.config["retention.check.interval.ms"] = RETENTION_CHECK_MS
         cluster.begin()
         for user in USERS:
             cluster.cairn(f"user create {user}" + " --admin" * (user == ADMIN), stdin=PASSWORD)
