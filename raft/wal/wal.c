@@ -112,7 +112,7 @@ uint32_t wal_group_length(const struct wal_group *g, uint64_t index)
 
 uint64_t wal_group_saved_bytes(const struct wal_group *g)
 {
-    return g->index.saved_bytes;
+    return g->index.saved_bytes > 0 ? (uint64_t)g->index.saved_bytes : 0;
 }
 
 void wal_group_set_lifetime(struct wal_group *g, uint64_t lifetime_ms)

@@ -153,7 +153,7 @@ struct limit {
 static struct limit limit_of(const struct wal *wal, const struct wal_usage *all, unsigned share, uint64_t own_bytes,
                              uint64_t others_bytes)
 {
-    uint64_t left_bytes = wal->params.reserve_bytes / 100 * (100 - share);
+    uint64_t left_bytes = wal->params.reserve_bytes * (100 - share) / 100;
     uint32_t n_logs = wal->params.budget->n_logs;
     int64_t by_max = (int64_t)max_bytes(wal) - (int64_t)((n_logs * left_bytes) + own_bytes + others_bytes);
     int64_t by_disk = (int64_t)(all->used_bytes + writable_bytes(wal)) - (int64_t)(left_bytes + own_bytes);

@@ -81,11 +81,11 @@ static void entries_die(struct wal *wal, struct wal_group *g, uint64_t first, ui
             uint64_t end = wal_page_last(wal, i) < last ? wal_page_last(wal, i) : last;
             const struct wal_page *page = *wal_index_page(&g->index, i);
             wal_page_dies(wal, page, i, end);
-            wal_index_count_saved(&g->index, i, 0, (end - i + 1) * page->place.row.saved);
+            wal_index_count_saved(&g->index, i, -(int64_t)((end - i + 1) * page->place.row.saved));
             i = end;
         } else {
             if (item->run_entries > 0) {
-                wal_index_count_saved(&g->index, i, 0, wal_item_saved_bytes(item));
+                wal_index_count_saved(&g->index, i, -wal_item_saved_bytes(item));
             }
             wal_item_dead(wal, item);
         }

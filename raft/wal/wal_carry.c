@@ -242,8 +242,8 @@ static void end_move(struct wal *wal)
             file->sampled_bytes = 0; /* its live entries may shrink less than the sample did */
         }
         file->carry_after_ms = has_sorted ? 0 : env_now_ms(wal->env) + WAL_CARRY_RETRY_MS;
-        wal_file_recount(wal, file);
     }
+    wal_recount_files(wal); /* the new packs too: their entries may have died during the move */
     c->active = false;
     c->walk.group = nullptr;
     c->step_ns = 0;

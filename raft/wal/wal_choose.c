@@ -62,9 +62,10 @@ static uint64_t gain_of(const struct wal *wal, const struct wal_file *file)
     }
     uint64_t gain = size - MIN(size, target.bytes);
 
-    /* The cleaner's own files have as much padding as the next ones would. Only what has died in them can be freed. */
+    /* The cleaner's copies would waste as much space in the next file. So of its own files, only what has died can be
+     * freed, and the padding of other writes. */
     if (target.is_pack == file->is_pack && file->copied_bytes > file->written_bytes / 2 && !MUTANT(CLEANER_COPIES_PADDING)) {
-        gain = MIN(gain, file->written_bytes - MIN(file->written_bytes, file->live_bytes));
+        gain = MIN(gain, file->written_bytes - MIN(file->written_bytes, file->live_bytes) + file->padding_bytes);
     }
     bool is_possible = file->carrying || (target.fits && env_now_ms(wal->env) >= file->carry_after_ms);
 
@@ -348,8 +349,8 @@ bool wal_choose(struct wal *wal, struct wal_choice *choice)
         }
         return false;
     }
-    /* Each pack has some blocks of its own, which must stay a small part of the move. */
-    uint64_t affordable = choice->bytes / 100 * WAL_GAIN_LEAST / WAL_PACK_FIXED_BYTES;
+    /* Each pack has some blocks of its own, which must stay well below the least gain: the account expects one pack. */
+    uint64_t affordable = choice->bytes / 100 * WAL_GAIN_LEAST / 3 / WAL_PACK_FIXED_BYTES;
 
     if (wal->params.tuning.small_pages && choice->reason == WAL_MOVE_PACKS) {
         affordable = MAX(affordable, 2);
@@ -358,19 +359,21 @@ bool wal_choose(struct wal *wal, struct wal_choice *choice)
     return true;
 }
 
-/* Only closed files are packed. So an idle log closes its file, as does one whose file does not allow packs yet. */
+/* Only closed files are packed. So an idle log closes its file, as does one whose file does not allow packs yet.
+ * That one may be full, so the rest of its file comes from the reserve. */
 void wal_choose_tick(struct wal *wal)
 {
     const struct wal_file *file = wal->current;
     uint64_t size = wal->params.file_size_bytes;
     bool is_idle = wal->appended_bytes < size / WAL_IDLE_SHARE &&
-                   file->end - file->fresh_end >= MAX(size / WAL_SMALL_FILE_SHARE, WAL_IDLE_CLOSE_BYTES);
-    bool begins_packs = !file->allows_packs && wal->stats.files > 1;
+                   file->end - file->fresh_end >= MAX(size / WAL_SMALL_FILE_SHARE, WAL_IDLE_CLOSE_BYTES) &&
+                   wal_room_bytes(wal, WAL_FOR_RECORDS) >= (int64_t)(2 * size);
+    bool begins_packs = !file->allows_packs && wal->stats.files > 1 &&
+                        wal_room_bytes(wal, WAL_FOR_MERGES) >= (int64_t)(file->size - MIN(file->size, file->end));
 
     wal->carry.samples = 0;
     wal_recount_files(wal);
-    if ((is_idle || begins_packs) && wal_allows_packs(wal) && wal->next != nullptr &&
-        wal_room_bytes(wal, WAL_FOR_RECORDS) >= (int64_t)(2 * size)) {
+    if ((is_idle || begins_packs) && wal_allows_packs(wal) && wal->next != nullptr) {
         wal_file_end_early(wal);
     }
 }

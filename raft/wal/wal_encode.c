@@ -501,6 +501,7 @@ void wal_encode_flush(struct wal *wal, const struct wal_plan *plan, uint16_t fla
     struct wal_flush *flush = &wal->flush;
     struct wal_file *file = wal->current;
     struct encoder e = {.wal = wal, .file = file, .flush = flush};
+    uint64_t copied_bytes = file->copied_bytes;
     size_t frame;
     uint64_t length;
 
@@ -541,6 +542,9 @@ void wal_encode_flush(struct wal *wal, const struct wal_plan *plan, uint16_t fla
     if (flush->size > length) {
         assert(flush->n_iov < ENV_IOV_MAX);
         flush->iov[flush->n_iov++] = (struct iovec){(void *)(uintptr_t)zeros, (size_t)(flush->size - length)};
+    }
+    if (file->copied_bytes == copied_bytes) {
+        file->padding_bytes += flush->size - length;
     }
     note_ranges(wal, file);
     wal->chain = flush->name;

@@ -191,10 +191,11 @@ static void switch_start(struct wal *wal)
     flush_submit(wal, false);
 }
 
-/* Whether the queue should go to the next file, because the current one has too little room left. */
+/* Whether the queue should go to the next file, because the current one has too little room left. The cleaner's copies
+ * fill it to its end, or a move could lose space. */
 static bool too_little_room(const struct wal *wal, uint64_t room)
 {
-    uint64_t tail = wal_tail_bytes(wal->current->size);
+    uint64_t tail = wal->n_copies > 0 ? 0 : wal_tail_bytes(wal->current->size);
 
     return room < WAL_BLOCK_SIZE || (room < tail && wal->queue_bytes + WAL_BLOCK_SIZE > room);
 }

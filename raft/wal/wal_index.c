@@ -165,24 +165,19 @@ int wal_index_put(struct wal_index *index, uint64_t i, const struct wal_item *it
     return 0;
 }
 
-void wal_index_count_saved(struct wal_index *index, uint64_t i, uint64_t more_bytes, uint64_t less_bytes)
+void wal_index_count_saved(struct wal_index *index, uint64_t i, int64_t bytes)
 {
-    struct wal_page *page = *wal_index_page(index, i);
-
-    if (less_bytes > page->saved_bytes) {
-        less_bytes = page->saved_bytes;
-    }
-    page->saved_bytes += more_bytes - less_bytes;
-    index->saved_bytes += more_bytes - less_bytes;
+    (*wal_index_page(index, i))->saved_bytes += bytes;
+    index->saved_bytes += bytes;
 }
 
 int wal_index_move(struct wal_index *index, uint64_t i, const struct wal_item *item)
 {
-    uint64_t saved_before = wal_item_saved_bytes(wal_index_at(index, i));
+    int64_t saved_before = wal_item_saved_bytes(wal_index_at(index, i));
     int rv = wal_index_put(index, i, item);
 
     if (rv == 0) {
-        wal_index_count_saved(index, i, wal_item_saved_bytes(item), saved_before);
+        wal_index_count_saved(index, i, wal_item_saved_bytes(item) - saved_before);
     }
     return rv;
 }

@@ -42,12 +42,10 @@ static inline uint64_t wal_item_bytes(const struct wal_item *item)
     return row_bytes + ((wal_item_read_bytes(item) + head_bytes + item->run_entries - 1) / item->run_entries);
 }
 
-/* See wal_group_saved_bytes(). */
-static inline uint64_t wal_item_saved_bytes(const struct wal_item *item)
+/* See wal_group_saved_bytes(). It is negative for a small entry among large ones, so only sums mean something. */
+static inline int64_t wal_item_saved_bytes(const struct wal_item *item)
 {
-    uint64_t plain_bytes = ENTRY_HEADER_SIZE + (uint64_t)item->length;
-
-    return item->run_entries > 0 && plain_bytes > wal_item_bytes(item) ? plain_bytes - wal_item_bytes(item) : 0;
+    return item->run_entries > 0 ? (int64_t)(ENTRY_HEADER_SIZE + item->length) - (int64_t)wal_item_bytes(item) : 0;
 }
 
 static inline bool wal_items_share_run(const struct wal_item *a, const struct wal_item *b)
@@ -94,7 +92,7 @@ struct wal_page {
     struct wal_chunk *chunks; /* WAL_PAGE_CHUNKS; NULL: the page is only on disk */
     uint64_t file_min;        /* the files with its entries have sequences from here ... */
     uint64_t file_max;        /* ... to here */
-    uint64_t saved_bytes;     /* by packing its entries; an estimate once some have died while it was only on disk */
+    int64_t saved_bytes;      /* by packing its entries; an estimate once some have died while it was only on disk */
     struct wal_page_place place;
     struct list link; /* while it is in memory: in wal_paging.loaded if it has a place, else in wal_paging.unplaced */
     struct wal_term_run *terms;
@@ -109,7 +107,7 @@ struct wal_index {
     size_t capacity;
     uint64_t first;
     uint64_t last;        /* first - 1: empty */
-    uint64_t saved_bytes; /* of its pages */
+    int64_t saved_bytes; /* of its pages */
 };
 
 /* What all indexes of a log share. */
@@ -164,8 +162,8 @@ uint64_t wal_page_last(const struct wal *wal, uint64_t i); /* the last entry tha
 int wal_index_put(struct wal_index *index, uint64_t i, const struct wal_item *item) MUST_USE;
 /* The same for an entry that gets another place, or its first one in recovery. It keeps saved_bytes right. */
 int wal_index_move(struct wal_index *index, uint64_t i, const struct wal_item *item) MUST_USE;
-/* The saved_bytes of the page of entry @i, and so of @index, rise by @more_bytes and fall by @less_bytes. */
-void wal_index_count_saved(struct wal_index *index, uint64_t i, uint64_t more_bytes, uint64_t less_bytes);
+/* The saved_bytes of the page of entry @i, and so of @index, change by @bytes. */
+void wal_index_count_saved(struct wal_index *index, uint64_t i, int64_t bytes);
 int wal_index_extend(struct wal_index *index, uint64_t last) MUST_USE; /* adds holes. Errors: ERR_NOMEM */
 /* Add @n entries that are only in memory, after the last one. Errors: ERR_NOMEM */
 int wal_index_append(struct wal_index *index, struct entry *const *entries, uint32_t n) MUST_USE;

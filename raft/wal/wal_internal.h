@@ -168,6 +168,7 @@ struct wal_file {
     uint64_t carry_after_ms;
     uint64_t written_bytes; /* of the entries that were written to it since the log was opened, ... */
     uint64_t copied_bytes;  /* ... and of those that the cleaner has written */
+    uint64_t padding_bytes; /* of the flushes that have no copy */
     uint64_t dead_bytes;    /* its part of the account: wal_file_recount() */
     uint64_t packable_bytes;
     uint64_t unsampled_bytes;

@@ -80,7 +80,7 @@ static void check_group(const struct wal *wal, const struct wal_group *g, struct
     for (uint64_t index = g->index.first; index <= g->index.last; index++) {
         check_entry(wal, g, index, sum);
     }
-    uint64_t saved_bytes = 0;
+    int64_t saved_bytes = 0;
     for (size_t p = 0; p < g->index.count; p++) {
         saved_bytes += g->index.pages[p]->saved_bytes;
     }

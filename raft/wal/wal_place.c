@@ -56,7 +56,7 @@ static bool describe(const struct wal *wal, struct wal_page *page)
     }
     memcpy(page->terms, terms, row.n_terms * sizeof(*terms));
     row.length = (uint32_t)(bytes / (page->last - first + 1));
-    row.saved = (uint32_t)(page->saved_bytes / (page->last - first + 1));
+    row.saved = (uint32_t)((uint64_t)MAX(page->saved_bytes, 0) / (page->last - first + 1));
     page->file_min = row.file_min;
     page->place.row = row;
     return true;

@@ -163,7 +163,7 @@ static int take_page(struct restore *s, struct wal_index *index, uint64_t first,
 
     if (rv == 0 && page->chunks == NULL && keeps_exactly(index, first, last)) {
         wal_page_add(index, first, page);
-        wal_index_count_saved(index, first, (last - first + 1) * page->place.row.saved, 0);
+        wal_index_count_saved(index, first, (int64_t)((last - first + 1) * page->place.row.saved));
         return 0;
     }
     rv = rv != 0 ? rv : take_items(s->wal, index, page, first, last);

@@ -130,6 +130,19 @@ static void small_batches_take_a_third_of_their_size(void **state)
     assert_in_range(wal_group_saved_bytes(wal_group_find(fx->wal, PAYMENTS)), 500 * EVENT * 7 / 10, 500 * EVENT * 82 / 100);
 }
 
+static void batches_that_do_not_shrink_save_nothing_between_markers(void **state)
+{
+    struct fx *fx = *state;
+
+    for (unsigned i = 0; i < 1000; i++) {
+        append(fx, IMAGES, 1, 1000);
+        append(fx, IMAGES, 1, 8);
+    }
+    pack_all(fx);
+    assert_in_range(space_of(fx).used_bytes, 1000 * KIB, 1300 * KIB);
+    assert_in_range(wal_group_saved_bytes(wal_group_find(fx->wal, IMAGES)), 0, 100 * KIB);
+}
+
 static void large_batches_that_do_not_shrink_stay_where_they_are(void **state)
 {
     struct fx *fx = *state;
@@ -669,6 +682,24 @@ static void a_log_that_was_full_before_packing_began_gets_room(void **state)
     }
 }
 
+static void a_full_log_gets_room_when_packs_are_allowed_without_a_restart(void **state)
+{
+    struct fx fx;
+
+    fx_init(&fx, 7);
+    fx.params.size_max_bytes = 6 * MIB;
+    fx.params.budget = &fx.budget;
+    fx.budget.n_logs = 1;
+    fx_open(&fx);
+    fx_create(&fx, PAYMENTS, 11, true);
+    (void)fill(&fx, PAYMENTS);
+    fx_settle(&fx);
+    fx.budget.allows_packs = true;
+    fx_settle(&fx);
+    assert_int_equal(wal_room(fx.wal, WAL_FOR_RECORDS, 2 * MIB), 0);
+    fx_free(&fx);
+}
+
 static void a_pack_that_the_disk_cannot_take_is_given_up(void **state)
 {
     struct fx *fx = *state;
@@ -761,6 +792,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         TEST(small_batches_take_a_third_of_their_size),
+        TEST(batches_that_do_not_shrink_save_nothing_between_markers),
         TEST(large_batches_that_do_not_shrink_stay_where_they_are),
         TEST(nothing_is_compressed_if_that_is_switched_off),
         TEST(a_short_run_that_does_not_shrink_stops_no_compression),
@@ -784,6 +816,7 @@ int main(void)
         TEST(a_burst_waits_until_it_is_known_whether_it_shrinks),
         TEST(data_that_stops_shrinking_is_refused_cleanly),
         TEST(a_log_that_was_full_before_packing_began_gets_room),
+        TEST(a_full_log_gets_room_when_packs_are_allowed_without_a_restart),
         TEST(a_pack_that_the_disk_cannot_take_is_given_up),
         TEST(a_full_log_is_not_sorted),
         TEST(packing_yields_to_a_saturated_disk_and_catches_up),
