@@ -30,5 +30,6 @@ add_test(NAME compat_self_check COMMAND Python3::Interpreter -B ${CMAKE_CURRENT_
 set_tests_properties(compat_self_check PROPERTIES LABELS compat TIMEOUT 600 PROCESSORS 2)
 add_test(NAME compat_lagging_upgrade COMMAND Python3::Interpreter -B ${CMAKE_CURRENT_SOURCE_DIR}/lagging_upgrade.py ${CMAKE_BINARY_DIR})
 add_test(NAME compat_upgrade_changes COMMAND Python3::Interpreter -B ${CMAKE_CURRENT_SOURCE_DIR}/upgrade_changes.py ${CMAKE_BINARY_DIR})
-set_tests_properties(compat_lagging_upgrade compat_upgrade_changes
+add_test(NAME compat_full_upgrade COMMAND Python3::Interpreter -B ${CMAKE_CURRENT_SOURCE_DIR}/full_upgrade.py ${CMAKE_BINARY_DIR})
+set_tests_properties(compat_lagging_upgrade compat_upgrade_changes compat_full_upgrade
                      PROPERTIES LABELS "compat;full" TIMEOUT 3000 PROCESSORS 2)
