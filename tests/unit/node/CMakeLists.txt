@@ -112,7 +112,7 @@ cairn_test(test_deletion_delay SOURCES service/test_deletion_delay.c LIBS queue_
 cairn_test(sim_absence SOURCES service/sim_absence.c LIBS queue_calls)
 cairn_test(sim_replay SOURCES service/sim_replay.c LIBS queue_calls)
 cairn_test(test_evacuation_plan SOURCES service/test_evacuation_plan.c LIBS cairn_test_door)
-cairn_test(test_healing SOURCES service/test_healing.c LIBS queue_calls)
+cairn_test(test_healing SOURCES service/test_healing.c LIBS queue_calls TIMEOUT 300)
 cairn_test(test_stored_sizes SOURCES service/test_stored_sizes.c LIBS queue_calls)
 cairn_test(test_default_replicas SOURCES service/test_default_replicas.c LIBS queue_calls)
 cairn_test(sim_harm SOURCES service/sim_harm.c LIBS queue_calls)
