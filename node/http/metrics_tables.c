@@ -30,8 +30,8 @@ const struct metrics_row metrics_shard_rows[] = {
     GAUGE(shard_stats, log_bytes, "log_bytes",
           "Size of the shard log's files in bytes, without files that are kept for reuse."),
     GAUGE(shard_stats, log_bytes_max, "log_limit_bytes",
-          "New records are refused while cairn_log_bytes is above this. Alert when it reaches 80 percent of this. The "
-          "shards of a directory share its limit, which is divided here in proportion to their sizes."),
+          "New records are refused when cairn_log_bytes minus cairn_log_dead_bytes reaches this. Alert at 80 percent. "
+          "The shards of a directory share its limit, which is divided here in proportion to their sizes."),
     GAUGE32(shard_stats, log_full, "log_full", "1 while record batches are refused because the log is full."),
     GAUGE(shard_stats, log_dead_bytes, "log_dead_bytes", "Bytes that the cleaner can free, divided like the limit."),
     GAUGE(shard_stats, log_full_in_s, "log_full_in_seconds",
