@@ -197,7 +197,8 @@ size_t space_takes(struct group *g, uint64_t commit, struct entry *const *entrie
 /* A leader sends a full follower only little. So one that waits for its cleaner says the same, until it can go on. */
 bool space_is_full(struct group *g)
 {
-    return wal_is_full(g->host->wal) || (g->no_room.refuses && wal_room(g->host->wal, g->no_room.writer, 0) == ERR_BUSY);
+    return wal_is_full(g->host->wal) ||
+           (g->no_room.refuses && wal_room(g->host->wal, g->no_room.writer, 0) == ERR_BUSY);
 }
 
 /* ---- what a full follower may free ------------------------------------------------------------------------------- */

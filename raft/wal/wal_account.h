@@ -33,9 +33,9 @@ enum wal_level {
 
 /* Which files the cleaner moves, in percent. */
 enum wal_gain {
-    WAL_GAIN_LEAST = 6, /* a move that frees less of a file is never made: it would copy 16 bytes for each that it frees */
+    WAL_GAIN_LEAST = 6, /* no move frees less of a file: it would copy 16 bytes for each that it frees */
     WAL_GAIN_PACK = 25, /* a new file is packed if that frees so much of it; less is not worth a second write */
-    WAL_GAIN_LAZY = 25, /* with room, a log waits until so much is dead, and then moves files with at most so much live */
+    WAL_GAIN_LAZY = 25, /* with room, a log waits until so much is dead, and moves files with at most so much live */
 };
 
 enum wal_writer {
@@ -80,8 +80,8 @@ static inline uint64_t wal_level_bytes(const struct wal_space *space, unsigned p
 int64_t wal_room_bytes(const struct wal *wal, enum wal_writer writer);
 
 /* Whether @bytes would be granted now.
- * Errors: ERR_BUSY they fit once dead bytes are freed, or may fit once new files are packed, and this call has asked the
- * cleaners for that; ERR_NO_SPACE. */
+ * Errors: ERR_BUSY they fit once dead bytes are freed, or may fit once new files are packed, and this call has asked
+ * the cleaners for that; ERR_NO_SPACE. */
 int wal_room(struct wal *wal, enum wal_writer writer, uint64_t bytes) MUST_USE;
 
 /* Take bytes that were granted. The write must be queued in this turn, and has them until it is flushed. */

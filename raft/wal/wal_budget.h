@@ -6,7 +6,7 @@
 #include <stdint.h>
 
 #define WAL_USAGE(X)                                                                                                   \
-    X(used_bytes)     /* these five are as in struct wal_space */                                                      \
+    X(used_bytes) /* these five are as in struct wal_space */                                                          \
     X(dead_bytes)                                                                                                      \
     X(packable_bytes)                                                                                                  \
     X(reserved_bytes)                                                                                                  \

@@ -23,8 +23,8 @@ static uint64_t bytes_in_packs(const struct wal_file *file)
     return bytes + (bytes / (2 * WAL_PACK_FLUSH_BYTES) * WAL_BLOCK_SIZE) + WAL_PACK_FIXED_BYTES;
 }
 
-/* Each file has checkpoints, and an end that is too short for the next entry. A full disk reuses files of the usual size,
- * even if the checkpoint has outgrown them. */
+/* Each file has checkpoints, and an end that is too short for the next entry. A full disk reuses files of the usual
+ * size, even if the checkpoint has outgrown them. */
 static uint64_t bytes_in_log(const struct wal *wal, const struct wal_file *file)
 {
     uint64_t size = wal_file_size_due(wal);
@@ -64,7 +64,8 @@ static uint64_t gain_of(const struct wal *wal, const struct wal_file *file)
 
     /* The cleaner's copies would waste as much space in the next file. So of its own files, only what has died can be
      * freed, and the padding of other writes. */
-    if (target.is_pack == file->is_pack && file->copied_bytes > file->written_bytes / 2 && !MUTANT(CLEANER_COPIES_PADDING)) {
+    if (target.is_pack == file->is_pack && file->copied_bytes > file->written_bytes / 2 &&
+        !MUTANT(CLEANER_COPIES_PADDING)) {
         gain = MIN(gain, file->written_bytes - MIN(file->written_bytes, file->live_bytes) + file->padding_bytes);
     }
     bool is_possible = file->carrying || (target.fits && env_now_ms(wal->env) >= file->carry_after_ms);
@@ -138,8 +139,8 @@ bool wal_space_is_short(const struct wal *wal)
     return is_short(wal, &space);
 }
 
-/* The longer the cleaner waits, the more entries die before they are copied. So of the space that live data leaves, half
- * may be dead, and half stays free for bursts. */
+/* The longer the cleaner waits, the more entries die before they are copied. So of the space that live data leaves,
+ * half may be dead, and half stays free for bursts. */
 static bool must_free(const struct wal *wal, const struct wal_space *space)
 {
     return is_wanted(wal) || (is_short(wal, space) && free_bytes(wal, space) < space->dead_bytes);
@@ -257,8 +258,8 @@ static bool choose_one(const struct wal *wal, struct wal_choice *choice, enum wa
     return add(wal, choice, file);
 }
 
-/* A scattered file goes alone, because it is read into memory as a whole. Others go together until they make a pack that
- * is not small. */
+/* A scattered file goes alone, because it is read into memory as a whole. Others go together until they make a pack
+ * that is not small. */
 static bool choose_by_gain(const struct wal *wal, struct wal_choice *choice, rank_fn *rank_of)
 {
     *choice = (struct wal_choice){.reason = WAL_MOVE_FREES};

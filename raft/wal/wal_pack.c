@@ -51,7 +51,7 @@ void wal_pack_free(struct wal *wal, struct wal_pack *pack)
 
 /* ---- encoding ---------------------------------------------------------------------------------------------------- */
 
-/* The list of groups stands before the records, but is complete only after them. So the runs learn their positions now. */
+/* The list of groups stands before the records, but is complete only after them. So the runs get their places now. */
 static void place_runs(struct wal_pack *pack, uint8_t *records, uint64_t position)
 {
     for (size_t at = 0; at < pack->records.size;) {

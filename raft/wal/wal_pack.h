@@ -27,8 +27,9 @@ int wal_pack_add(const struct wal *wal, struct wal_pack *pack, struct wal_codec 
 
 /* The next three are for a disk's worker. Errors: ERR_NO_SPACE, ERR_NOMEM, those of opening and renaming a file. A
  * write that fails for another reason is final (I7). */
-int wal_pack_write(const struct wal *wal, struct wal_pack *pack) MUST_USE;  /* the flushes that are complete */
-int wal_pack_finish(const struct wal *wal, struct wal_pack *pack) MUST_USE; /* the rest; the caller syncs the directory */
+int wal_pack_write(const struct wal *wal, struct wal_pack *pack) MUST_USE; /* the flushes that are complete */
+int wal_pack_finish(const struct wal *wal,
+                    struct wal_pack *pack) MUST_USE; /* the rest; the caller syncs the directory */
 void wal_pack_delete(const struct wal *wal, struct wal_pack *pack);
 
 #endif

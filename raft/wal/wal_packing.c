@@ -50,7 +50,8 @@ static void job_destroy(struct wal_job *job)
     /* The job is part of the packing. */
 }
 
-static void start_on_disk(struct wal_packing *p, void (*run)(struct env_work *work), void (*complete)(struct wal_job *job))
+static void start_on_disk(struct wal_packing *p, void (*run)(struct env_work *work),
+                          void (*complete)(struct wal_job *job))
 {
     p->is_working = true;
     wal_job_start(p->wal, &p->job, run, complete, job_destroy);
@@ -386,7 +387,8 @@ static void switch_some(struct wal_packing *p)
         if (p->switched_bytes == 0) {
             list_pack(p, pack->file);
         }
-        int rv = wal_run_head_parse(pack->contents.data + p->switched_bytes, pack->contents.size - p->switched_bytes, &head);
+        int rv =
+            wal_run_head_parse(pack->contents.data + p->switched_bytes, pack->contents.size - p->switched_bytes, &head);
         assert(rv == 0);
         switch_run(p->wal, pack->file, &head);
         n += head.run.n;

@@ -7,9 +7,9 @@
 
 #include "proto/base/crc32c.h"
 
-static constexpr int ZSTD_LEVEL = 1;             /* higher ones cost more time, and save nothing at this size */
-static constexpr size_t ROW_BYTES_MAX = 13;      /* of an entry in the table, ... */
-static constexpr size_t DETAILS_BYTES_MAX = 22;  /* ... and after the payloads */
+static constexpr int ZSTD_LEVEL = 1;            /* higher ones cost more time, and save nothing at this size */
+static constexpr size_t ROW_BYTES_MAX = 13;     /* of an entry in the table, ... */
+static constexpr size_t DETAILS_BYTES_MAX = 22; /* ... and after the payloads */
 static constexpr size_t HEAD_FIXED_BYTES = sizeof(struct wal_disk_record) + sizeof(struct wal_disk_run);
 
 /* A row of the table is a varint with these fields, followed by the term if that is new. */
@@ -107,7 +107,7 @@ static uint64_t decoded_bytes(const struct entry *entry)
 static bool is_read_at_start(const struct entry *entry, uint64_t last_index)
 {
     return entry->kind == ENTRY_CHANGE || entry->index == last_index ||
-            (entry->index >= ENTRY_EXTRACT_INDEX && entry->kind != ENTRY_BATCH);
+           (entry->index >= ENTRY_EXTRACT_INDEX && entry->kind != ENTRY_BATCH);
 }
 
 uint32_t wal_run_entries(struct entry *const *entries, uint32_t n, uint64_t last_index)
@@ -225,7 +225,8 @@ int wal_run_encode(struct wal_codec *codec, struct wal_run_source *source, struc
     size_t body_bytes = 0;
 
     assert(to->size % WAL_RECORD_ALIGN == 0);
-    if (put_plain(&codec->plain, source) != 0 || !wal_bytes_reserve(to, head_max + codec->plain.size + WAL_RECORD_ALIGN)) {
+    if (put_plain(&codec->plain, source) != 0 ||
+        !wal_bytes_reserve(to, head_max + codec->plain.size + WAL_RECORD_ALIGN)) {
         return ERR_NOMEM;
     }
     uint8_t *start = memset(to->data + to->size, 0, head_max);

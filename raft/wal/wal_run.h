@@ -1,4 +1,4 @@
-/* Encodes and decodes the runs of a pack (wal_format.h). It does no I/O, and runs on any thread. Private to raft/wal. */
+/* Encodes and decodes the runs of a pack (wal_format.h). It does no I/O, and runs on any thread. */
 #ifndef CAIRN_WAL_RUN_H
 #define CAIRN_WAL_RUN_H
 

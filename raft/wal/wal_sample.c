@@ -75,9 +75,11 @@ static struct wal_file *next_file(const struct wal *wal)
 
 void wal_sample_step(struct wal *wal)
 {
-    struct wal_file *file = wal->current->allows_packs && !wal->carry.is_sampling && !wal->closing ? next_file(wal) : nullptr;
+    struct wal_file *file =
+        wal->current->allows_packs && !wal->carry.is_sampling && !wal->closing ? next_file(wal) : nullptr;
 
-    if (file == nullptr || (file->sequence < wal->file_sequence_first && wal->carry.samples++ >= WAL_SAMPLES_PER_TICK)) {
+    if (file == nullptr ||
+        (file->sequence < wal->file_sequence_first && wal->carry.samples++ >= WAL_SAMPLES_PER_TICK)) {
         return;
     }
     uint64_t begin = MAX(file->fresh_end, WAL_BLOCK_SIZE);

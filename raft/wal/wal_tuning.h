@@ -13,7 +13,7 @@ struct wal_tuning {
     uint64_t scrub_ms;         /* the scrub reads everything once in this time; 0: never */
     uint64_t first_read_bytes; /* so much of a single replay may enter the page cache, if the disk is slow */
     uint32_t open_files_max; /* only so many of the newest files stay open, and each read opens an older one; 0: all */
-    bool small_pages;        /* for tests: even the index of a tiny log goes to disk, and consumers read all runs together */
+    bool small_pages; /* for tests: even the index of a tiny log goes to disk, and consumers read all runs together */
 };
 
 #endif

@@ -8,15 +8,13 @@ import re
 import zlib
 from pathlib import Path
 
-from compression import zstd
 
-DECODERS = {b"\x28\xb5\x2f\xfd": zstd.ZstdDecompressor, b"\x1f\x8b\x08": lambda: zlib.decompressobj(31)}
 PIECE_BYTES = 512  # A call that fails returns none of its output, so a decoder gets one sector at a time.
 
 
-def decode(decoder, data, begin):
+def decode(decoder, error, data, begin):
     pieces = []
-    with contextlib.suppress(zstd.ZstdError, zlib.error):
+    with contextlib.suppress(error):
         for at in range(begin, len(data), PIECE_BYTES):
             pieces.append(decoder.decompress(data[at : at + PIECE_BYTES]))
             if decoder.eof:
@@ -26,10 +24,15 @@ def decode(decoder, data, begin):
 
 def contents(data):
     """The bytes, and then what each compressed stream in them holds, at any depth."""
+    from compression import zstd  # noqa: PLC0415  # Debian's Python lacks it, and runs tests that never search.
+
     yield data
-    for magic, new_decoder in DECODERS.items():
+    for magic, new_decoder, error in (
+        (b"\x28\xb5\x2f\xfd", zstd.ZstdDecompressor, zstd.ZstdError),
+        (b"\x1f\x8b\x08", lambda: zlib.decompressobj(31), zlib.error),
+    ):
         for found in re.finditer(re.escape(magic), data):
-            yield from contents(decode(new_decoder(), data, found.start()))
+            yield from contents(decode(new_decoder(), error, data, found.start()))
 
 
 def files(folder):

@@ -213,8 +213,11 @@ def check_names(root, site):
     # Tables of metrics leave the prefix out.
     known |= {"cairn_" + name for name in known}
     known |= set(schema_names(json.loads((root / "deploy/helm/cairn/values.schema.json").read_text(encoding="utf-8"))))
+    removed = set(re.findall(r"\w+", "".join(p.read_text() for p in root.glob("tests/compat/releases/*/removed.txt"))))
     for page in sorted(site.rglob("*.md")):
         for name in NAME.findall(page.read_text(encoding="utf-8")):
+            if page.name == "releases.md" and name in removed:
+                continue
             if name not in known and not name.endswith(FILES) and not name.startswith(TEST_PREFIXES):
                 yield page.name, name
 

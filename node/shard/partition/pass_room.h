@@ -23,7 +23,7 @@ bool pass_room_take_turn(struct partition *p) MUST_USE;
 void pass_room_end_turn(struct shard *shard);
 /* What a running pass may still write. UINT64_MAX: the log refuses records anyway. */
 uint64_t pass_room_left_bytes(const struct partition *p);
-bool pass_room_is_overdrawn(const struct partition *p); /* by more than the error of an estimate */
+bool pass_room_is_overdrawn(const struct partition *p);   /* by more than the error of an estimate */
 bool pass_room_awaits_cleaner(const struct partition *p); /* none is left, but dead bytes are in the way */
 
 #endif

@@ -122,12 +122,14 @@ static void small_batches_take_a_third_of_their_size(void **state)
     pack_all(fx);
     assert_in_range(space_of(fx).used_bytes, 4000 * EVENT / 4, 4000 * EVENT * 36 / 100);
     for (int start = 0; start < 2; start++) {
-        assert_in_range(wal_group_saved_bytes(wal_group_find(fx->wal, PAYMENTS)), 2000 * EVENT * 7 / 10, 2000 * EVENT * 82 / 100);
+        assert_in_range(wal_group_saved_bytes(wal_group_find(fx->wal, PAYMENTS)), 2000 * EVENT * 7 / 10,
+                        2000 * EVENT * 82 / 100);
         assert_whole(fx, PAYMENTS, 1, 2000);
         fx_reopen(fx);
     }
     fx_trim(fx, PAYMENTS, 1501);
-    assert_in_range(wal_group_saved_bytes(wal_group_find(fx->wal, PAYMENTS)), 500 * EVENT * 7 / 10, 500 * EVENT * 82 / 100);
+    assert_in_range(wal_group_saved_bytes(wal_group_find(fx->wal, PAYMENTS)), 500 * EVENT * 7 / 10,
+                    500 * EVENT * 82 / 100);
 }
 
 static void batches_that_do_not_shrink_save_nothing_between_markers(void **state)
