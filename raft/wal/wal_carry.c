@@ -74,7 +74,6 @@ static void read_piece(struct wal *wal, uint64_t first, uint32_t n)
                                 .owner = {g->group, g->replica, g->now.incarnation},
                                 .last_index = g->index.last,
                                 .lifetime_ms = g->lifetime_ms,
-                                .plain_runs = g->plain_runs,
                                 .is_short = is_whole && bytes < WAL_RUN_SHORT_BYTES && c->choice.reason != WAL_MOVE_MERGES};
     wal_group_ref(g);
     wal_page_unplace(wal, *wal_index_page(&g->index, first));
@@ -118,7 +117,6 @@ static void free_pieces(struct wal *wal)
         for (uint32_t i = 0; i < piece->n; i++) {
             entry_release(piece->entries[i]);
         }
-        piece->group->plain_runs = piece->plain_runs;
         wal_group_unref(piece->group);
         free((void *)piece->entries);
         free(piece->items);

@@ -61,7 +61,6 @@ struct wal_group {
     struct wal_index index;
     struct wal_recent recent;
     uint64_t lifetime_ms;    /* wal_group_set_lifetime() */
-    uint32_t plain_runs;     /* so many of its next runs are not compressed, because that has not paid */
     uint32_t refs;           /* held by the table, the stream, queued writes, and the cache's fifo */
     uint64_t n_unsynced;     /* entries in its incomplete appends: at most so many of the newest are not durable */
     uint64_t flush_id;       /* the last flush that lists the group ... */
@@ -296,9 +295,8 @@ struct wal_piece {
     struct wal *wal;
     struct wal_group *group; /* holds a reference */
     struct wal_owner owner;
-    uint64_t last_index; /* these three are the group's */
+    uint64_t last_index; /* these two are the group's */
     uint64_t lifetime_ms;
-    uint32_t plain_runs;
     bool is_short;       /* it is all that the move has of the group, and too little for a long run */
     struct entry **entries;
     struct wal_item *items; /* where they were read */

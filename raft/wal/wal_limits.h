@@ -66,7 +66,6 @@
 #define WAL_RUN_ENTRIES_MAX 1023u             /* these two fit into struct wal_item */
 #define WAL_RUN_RECORD_MAX (17u << 20)
 #define WAL_RUN_SHORT_BYTES (16u << 10)       /* a group with less in a move gets a pack that is merged later */
-#define WAL_RUN_TRY_EVERY 64u                 /* of a group's runs are compressed, once that has not paid */
 #define WAL_PACK_FLUSH_BYTES (256u << 10)     /* a pack is written in flushes of about this size */
 #define WAL_PACK_FIXED_BYTES (3ull * WAL_BLOCK_SIZE) /* its header, and the padding of its last two flushes */
 #define WAL_PACKS_OPEN_MAX 8u                 /* lifetimes that a move keeps apart */

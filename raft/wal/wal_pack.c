@@ -101,7 +101,8 @@ static int end_flush(struct wal_pack *pack, uint16_t flags)
     return pack->contents.has_failed ? ERR_NOMEM : 0;
 }
 
-int wal_pack_add(const struct wal *wal, struct wal_pack *pack, struct wal_codec *codec, struct wal_run_source *source)
+int wal_pack_add(const struct wal *wal, struct wal_pack *pack, struct wal_codec *codec,
+                 const struct wal_run_source *source)
 {
     struct wal_disk_group listed = {.group = source->owner.group,
                                     .replica = source->owner.replica,

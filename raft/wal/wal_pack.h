@@ -23,7 +23,7 @@ void wal_pack_free(struct wal *wal, struct wal_pack *pack); /* a file that it le
 
 /* Encode a run. This does no I/O. Errors: those of wal_run_encode(). */
 int wal_pack_add(const struct wal *wal, struct wal_pack *pack, struct wal_codec *codec,
-                 struct wal_run_source *source) MUST_USE;
+                 const struct wal_run_source *source) MUST_USE;
 
 /* The next three are for a disk's worker. Errors: ERR_NO_SPACE, ERR_NOMEM, those of opening and renaming a file. A
  * write that fails for another reason is final (I7). */

@@ -154,23 +154,27 @@ static struct wal_pack *pack_for(struct wal_packing *p, int class)
     return nearest->pack;
 }
 
-static int encode_piece(struct wal_packing *p, struct wal_piece *piece)
+/* What was compressed stays so, even if compression is switched off: no move may enlarge its entries. */
+static bool compresses(const struct wal_packing *p, const struct wal_item *items, uint32_t n)
+{
+    int64_t saved_bytes = 0;
+
+    for (uint32_t i = 0; i < n; i++) {
+        saved_bytes += (int64_t)items[i].length - (int64_t)wal_item_bytes(&items[i]);
+    }
+    return !p->wal->params.tuning.plain_runs || saved_bytes > 0;
+}
+
+static int encode_piece(struct wal_packing *p, const struct wal_piece *piece)
 {
     for (uint32_t i = piece->begin; i < piece->n;) {
-        struct wal_run_source run = {.owner = piece->owner,
-                                     .entries = piece->entries + i,
-                                     .n = wal_run_entries(piece->entries + i, piece->n - i, piece->last_index),
-                                     .compresses = piece->plain_runs == 0 && !p->wal->params.tuning.plain_runs};
+        uint32_t n = wal_run_entries(piece->entries + i, piece->n - i, piece->last_index);
+        struct wal_run_source run = {piece->owner, piece->entries + i, n, compresses(p, piece->items + i, n)};
         struct wal_pack *pack = pack_for(p, class_of(p, piece, run.entries[run.n - 1]));
         int rv = pack == nullptr ? ERR_NOMEM : wal_pack_add(p->wal, pack, &p->codec, &run);
 
         if (rv != 0) {
             return rv;
-        }
-        if (piece->plain_runs > 0) {
-            piece->plain_runs--;
-        } else if (!run.compresses && p->codec.plain.size >= WAL_RUN_SHORT_BYTES) { /* a short one proves nothing */
-            piece->plain_runs = WAL_RUN_TRY_EVERY - 1;
         }
         for (uint32_t end = i + run.n; i < end; i++) {
             p->plain_bytes += wal_entry_size(piece->entries[i]->length);

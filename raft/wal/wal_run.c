@@ -219,7 +219,7 @@ static int compress(struct wal_codec *codec, uint8_t *body, size_t *size)
     return rv == 0 && memcmp(codec->check.data, plain->data, plain->size) != 0 ? ERR_CORRUPT : rv;
 }
 
-int wal_run_encode(struct wal_codec *codec, struct wal_run_source *source, struct wal_bytes *to)
+int wal_run_encode(struct wal_codec *codec, const struct wal_run_source *source, struct wal_bytes *to)
 {
     size_t head_max = HEAD_FIXED_BYTES + wal_round_up(source->n * ROW_BYTES_MAX, WAL_RECORD_ALIGN);
     size_t body_bytes = 0;
@@ -237,8 +237,9 @@ int wal_run_encode(struct wal_codec *codec, struct wal_run_source *source, struc
     if (rv != 0) {
         return rv;
     }
-    source->compresses = body_bytes > 0;
-    if (!source->compresses) {
+    bool is_compressed = body_bytes > 0;
+
+    if (!is_compressed) {
         body_bytes = codec->plain.size;
         memcpy(body, codec->plain.data, body_bytes);
     }
@@ -256,7 +257,7 @@ int wal_run_encode(struct wal_codec *codec, struct wal_run_source *source, struc
                                  .table_bytes = table_bytes,
                                  .plain_bytes = (uint32_t)codec->plain.size,
                                  .body_crc = crc32c(0, body, body_bytes),
-                                 .codec = source->compresses ? WAL_CODEC_ZSTD : WAL_CODEC_NONE};
+                                 .codec = is_compressed ? WAL_CODEC_ZSTD : WAL_CODEC_NONE};
     to->size += wal_record_size(record->length);
     return 0;
 }

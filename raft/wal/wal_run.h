@@ -37,12 +37,12 @@ struct wal_run_source {
     struct wal_owner owner;
     struct entry *const *entries;
     uint32_t n;
-    bool compresses; /* afterwards: that has saved enough, so the body is compressed */
+    bool compresses; /* if that saves enough */
 };
 
 /* Append the run's record to @to. The caller sets its position, and seals it.
  * Errors: ERR_NOMEM; ERR_CORRUPT the compressed body does not decode to the same bytes. */
-int wal_run_encode(struct wal_codec *codec, struct wal_run_source *source, struct wal_bytes *to) MUST_USE;
+int wal_run_encode(struct wal_codec *codec, const struct wal_run_source *source, struct wal_bytes *to) MUST_USE;
 
 /* Decode the entries [first, first + n) of the run whose record is at @bytes, and check them by their leader's
  * checksums. They share one buffer of @pool. After an error, the caller releases those of @out that are set.

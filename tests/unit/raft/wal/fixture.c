@@ -189,7 +189,7 @@ static uint8_t byte_of(uint64_t group, uint64_t index, uint64_t term, uint32_t i
     if ((group & (FX_RANDOM | FX_TEXT)) != 0) {
         uint64_t x = ((group << 48) ^ (term << 40) ^ (index << 20) ^ (i / 8)) * 0xff51afd7ed558ccdull;
         x = (x ^ (x >> 32)) * 0xc4ceb9fe1a85ec53ull;
-        return (uint8_t)((x ^ (x >> 29)) >> (i % 8 * 8)) & ((group & FX_RANDOM) != 0 ? 0xff : 3);
+        return (uint8_t)((x ^ (x >> 29)) >> (i % 8 * 8)) & ((group & FX_RANDOM) != 0 || term == FX_RANDOM_TERM ? 0xff : 3);
     }
     return (uint8_t)((group * 31 + index * 7 + term * 13 + i) * 0x9e3779b1u >> 24);
 }

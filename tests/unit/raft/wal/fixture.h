@@ -17,6 +17,7 @@
 
 #define FX_DIR "/wal"
 #define FX_ENTRIES_MAX 64
+#define FX_RANDOM_TERM 1000 /* in this term, a group with FX_TEXT has random entries too */
 #define FX_RANDOM 1024u /* the entries of a group with this bit do not shrink, ... */
 #define FX_TEXT 2048u   /* ... and with this one to a quarter. All others shrink to almost nothing */
 #define SIM_SECTOR 512u

@@ -170,12 +170,12 @@ static void nothing_is_compressed_if_that_is_switched_off(void **state)
     assert_in_range(requests_for(fx, PAYMENTS, 1, 1000), 1, 16);
 }
 
-static void a_short_run_that_does_not_shrink_stops_no_compression(void **state)
+static void a_run_that_does_not_shrink_stops_no_compression(void **state)
 {
     struct fx *fx = *state;
 
-    append(fx, PAYMENTS, 1, 8);
-    append(fx, PAYMENTS, 20, 200 * KIB);
+    fx_append(fx, PAYMENTS, 1, 1, FX_RANDOM_TERM, 130 * KIB);
+    fx_append(fx, PAYMENTS, 2, 20, FX_RANDOM_TERM + 1, 200 * KIB);
     pack_all(fx);
     assert_in_range(space_of(fx).used_bytes, 1, 20 * 200 * KIB * 4 / 10);
 }
@@ -571,6 +571,23 @@ static void a_purge_encodes_a_partly_dead_run_again(void **state)
 }
 
 /* The pack is newer than every file that the purge would otherwise replace. */
+static void compressed_runs_stay_so_if_compression_is_switched_off(void **state)
+{
+    struct fx *fx = *state;
+
+    append(fx, PAYMENTS, 4000, EVENT);
+    pack_all(fx);
+    uint64_t used_bytes = space_of(fx).used_bytes;
+
+    fx->params.tuning.plain_runs = true;
+    fx_reopen(fx);
+    fx_trim(fx, PAYMENTS, 10);
+    purge(fx);
+    assert_true(fx_stats(fx).bytes_packed > 100 * EVENT);
+    assert_in_range(space_of(fx).used_bytes, 1, used_bytes + (64 * KIB));
+    assert_whole(fx, PAYMENTS, 10, 4000);
+}
+
 static void a_purge_finds_entries_that_died_while_their_pack_was_written(void **state)
 {
     struct fx *fx = *state;
@@ -797,7 +814,7 @@ int main(void)
         TEST(batches_that_do_not_shrink_save_nothing_between_markers),
         TEST(large_batches_that_do_not_shrink_stay_where_they_are),
         TEST(nothing_is_compressed_if_that_is_switched_off),
-        TEST(a_short_run_that_does_not_shrink_stops_no_compression),
+        TEST(a_run_that_does_not_shrink_stops_no_compression),
         TEST(older_files_are_packed_once_that_is_allowed),
         TEST(an_idle_log_packs_its_current_file),
         TEST(entries_that_die_together_share_a_pack),
@@ -813,6 +830,7 @@ int main(void)
         TEST(the_last_entry_survives_damage_to_those_before_it),
         TEST(a_repair_waits_for_the_move_of_its_entry),
         TEST(a_purge_encodes_a_partly_dead_run_again),
+        TEST(compressed_runs_stay_so_if_compression_is_switched_off),
         TEST(a_purge_finds_entries_that_died_while_their_pack_was_written),
         TEST(a_log_takes_three_times_its_limit_of_text),
         TEST(a_burst_waits_until_it_is_known_whether_it_shrinks),
