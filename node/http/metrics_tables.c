@@ -94,7 +94,7 @@ const struct metrics_row metrics_wal_rows[] = {
     COUNTER(wal_stats, records, "log_records_total", "Records of the shard log: entries and hard state."),
     GAUGE(wal_stats, files, "log_files", "Files of the shard log."),
     COUNTER(wal_stats, files_recycled, "log_files_recycled_total", "Files of the shard log that were used again."),
-    GAUGE(wal_stats, bytes_live, "log_live_bytes", "Bytes in the shard log that are still needed."),
+    GAUGE(wal_stats, bytes_live, "log_live_bytes", "Bytes of the entries that are still needed, without padding."),
     GAUGE(wal_stats, bytes_packable, "log_packable_bytes", "Bytes that packing the waiting files is expected to free."),
     COUNTER(wal_stats, bytes_packed, "log_packed_bytes_total", "Bytes that were moved into packs, before compression."),
     COUNTER(wal_stats, bytes_saved, "log_saved_bytes_total", "How much less their packs took."),

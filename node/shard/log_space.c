@@ -79,7 +79,7 @@ uint64_t log_space_full_in_s(const struct shard *shard, const struct wal_space *
     uint64_t live = wal_live_bytes(space);
     double seconds;
 
-    if (live >= space->limit_bytes) {
+    if (live >= space->limit_bytes || shard->log_space == LOG_SPACE_FULL) {
         return 0;
     }
     /* Under retention or compaction a log levels off, and then only moves up and down. So it counts as growing only if

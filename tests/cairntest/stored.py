@@ -8,7 +8,6 @@ import re
 import zlib
 from pathlib import Path
 
-
 PIECE_BYTES = 512  # A call that fails returns none of its output, so a decoder gets one sector at a time.
 
 

@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Nodes that 0.8.0 has filled start, recover and are packed: full_upgrade.py BUILD [--old BUILD]
 
-Every acknowledged record is read back after each step: the upgrade, a downgrade, and the packing that follows finalizing.
+Every acknowledged record is read back after the upgrade, a downgrade, and the packing that follows finalizing.
 """
 
 import argparse

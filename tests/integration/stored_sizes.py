@@ -2,6 +2,8 @@
 """stored_sizes.py BUILD_DIR: commands, the console's API and the metrics show plain and stored sizes."""
 
 import json
+import random
+import re
 import sys
 import urllib.request
 from pathlib import Path
@@ -35,6 +37,25 @@ def show_both_sizes(source):
     check(topic["bytes"] == size and 0 < topic["stored_bytes"] < size / 2, topic)
 
 
+def advise_by_plain_size(build):
+    """Whoever follows the runbook computes retention.bytes from the first size in the finding."""
+    with Cluster.started(
+        build, nodes=1, config={"log.max.bytes": "128M", "log.reserve.bytes": "64M", "log.file.bytes": "8M"}
+    ) as cluster:
+        cairn = Cairn(cluster)
+        cairn.run("topic create t --partitions 1")
+        draw = random.Random(1)
+        lines = "".join(f"{draw.randbytes(1000).hex()}\n" for _ in range(5000))
+
+        def sizes():
+            cairn.run("--timeout 5s produce t", None, stdin=lines)
+            return re.search(r"t \((\d+) MiB in 1 partition, (\d+) MiB on disk", cairn.run("cluster check", None))
+
+        plain_mib, stored_mib = map(int, wait_until("a finding names the topic", sizes, 120).groups())
+        size_mib = cairn.json("topic describe t")["partitions"][0]["bytes"] >> 20
+        check(stored_mib < plain_mib == size_mib, f"{plain_mib} and {stored_mib} MiB for a topic of {size_mib} MiB")
+
+
 def check_mirror(build, source):
     """The target has room for 64 MiB, which is less than the plain size."""
     small = {"log.max.bytes": "128M", "log.reserve.bytes": "64M", "log.file.bytes": "8M"}
@@ -49,6 +70,7 @@ def main():
     with Cluster.started(build, nodes=1, config={"log.file.bytes": "8M", "http.listen": "127.0.0.1:0"}) as source:
         show_both_sizes(source)
         check_mirror(build, source)
+    advise_by_plain_size(build)
     say("ok")
 
 

@@ -354,7 +354,7 @@ def only_the_keys_partition(s):
     size = sum(r["partition"] == partition for r in records)
     check(size < len(records), "all records are in one partition")
     for option, looked in ("", size), ("--all-partitions", len(records)):
-        trace(s, "@.once k " + option, says=f"of {looked} records")
+        trace(s, "@.once k " + option, says=f"of {looked} offsets")
 
 
 def many_records(s):

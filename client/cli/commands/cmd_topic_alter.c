@@ -172,8 +172,11 @@ static int check_order_args(const struct command *command, struct alter_args *a)
     if (!a->order.enabled && (names_groups || a->order.producer_wait != NULL)) {
         return cli_usage(command, "--group, --exclude-group and --producer-wait need --keep-order");
     }
-    if (a->gives_up_order && (a->order.enabled || a->partitions == 0)) {
-        return cli_usage(command, "--give-up-order needs --partitions, and is the opposite of --keep-order");
+    if (a->gives_up_order && a->order.enabled) {
+        return cli_usage(command, "--give-up-order cannot be combined with --keep-order");
+    }
+    if (a->gives_up_order && a->partitions == 0) {
+        return cli_usage(command, "--give-up-order needs --partitions");
     }
     if (a->order.release && (changes_more || a->order.enabled || a->partitions > 0)) {
         return cli_usage(command, "--release cannot be combined with other changes");

@@ -41,7 +41,8 @@ static bool is_fuller(const struct shard_stats *a, const struct shard_stats *b)
 
 struct topic_usage {
     const struct metadata_topic *topic;
-    int64_t bytes;
+    int64_t bytes;       /* on disk */
+    int64_t plain_bytes; /* what retention.bytes counts */
     uint32_t replicas;
 };
 
@@ -105,7 +106,7 @@ static void name_largest_topics(const struct check *c, uint32_t shards, struct c
         for (uint32_t k = 0; (shards >> i & 1) != 0 && k < shard->n_replicas; k++) {
             const struct metadata_partition *p = metadata_fsm_partition_of_group(m, shard->replicas[k].group);
             if (p != NULL) {
-                all[n++] = (struct topic_usage){p->topic, shard->replicas[k].disk_bytes, 1};
+                all[n++] = (struct topic_usage){p->topic, shard->replicas[k].disk_bytes, shard->replicas[k].bytes, 1};
             }
         }
     }
@@ -113,6 +114,7 @@ static void name_largest_topics(const struct check *c, uint32_t shards, struct c
     for (size_t i = 1; i < n; i++) { /* the last replica of each topic gets its sums */
         if (all[i].topic == all[i - 1].topic) {
             all[i].bytes += all[i - 1].bytes;
+            all[i].plain_bytes += all[i - 1].plain_bytes;
             all[i].replicas += all[i - 1].replicas;
             all[i - 1].bytes = 0;
         }
@@ -121,9 +123,11 @@ static void name_largest_topics(const struct check *c, uint32_t shards, struct c
     for (size_t i = 0; i < MIN(n, TOPICS_NAMED_MAX) && all[i].bytes >> 20 > 0; i++) {
         size_t at = strlen(f->text);
         const char *unfinished = unfinished_records_of(all[i].topic);
-        int size = snprintf(f->text + at, sizeof f->text - at, "%s%s%s (%" PRId64 " MiB in %u partition%s%s%s)",
+        int size = snprintf(f->text + at, sizeof f->text - at,
+                            "%s%s%s (%" PRId64 " MiB in %u partition%s, %" PRId64 " MiB on disk%s%s)",
                             i == 0 ? ": its largest topics are " : ", ", all[i].topic->deleted_ms != 0 ? "deleted " : "",
-                            all[i].topic->name, all[i].bytes >> 20, all[i].replicas, all[i].replicas == 1 ? "" : "s",
+                            all[i].topic->name, all[i].plain_bytes >> 20, all[i].replicas, all[i].replicas == 1 ? "" : "s",
+                            all[i].bytes >> 20,
                             unfinished != NULL ? ", which keeps " : "", unfinished != NULL ? unfinished : "");
         f->text[(size_t)size < sizeof f->text - at ? at + (size_t)size : at] = '\0';
     }
