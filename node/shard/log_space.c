@@ -230,7 +230,7 @@ int log_space_reserve(struct shard *shard, uint32_t bytes, char *text)
     return ERR_NO_SPACE;
 }
 
-bool log_space_is_below(const struct shard *shard, enum wal_level level)
+bool log_space_is_below(const struct shard *shard, unsigned level)
 {
     struct wal_space space;
 

@@ -61,7 +61,7 @@ bool log_space_awaits_cleaner(struct shard *shard, uint32_t bytes);
 bool log_space_refuses(struct shard *shard);
 /* Reserve its space. Errors: ERR_NO_SPACE with @text (ERRMSG_SIZE), which says what to do; it counts as a refusal. */
 int log_space_reserve(struct shard *shard, uint32_t bytes, char *text) MUST_USE;
-bool log_space_is_below(const struct shard *shard, enum wal_level level); /* the live data is */
+bool log_space_is_below(const struct shard *shard, unsigned level); /* the live data is, in percent */
 /* Whether mirrors may append. They leave room for the other topics. */
 bool log_space_accepts_copies(const struct shard *shard);
 

@@ -37,7 +37,7 @@ static void sample_run(struct env_work *work)
         }
         compressed_bytes += ZSTD_isError(result) != 0 ? size : result;
     }
-    s->bytes = span * compressed_bytes / (n * size);
+    s->bytes = span * compressed_bytes / MAX(n * size, 1);
     free(plain);
 }
 

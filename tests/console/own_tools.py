@@ -165,7 +165,10 @@ def running_members_tell_whose_group_it_is(s):
 def follow_advice(s, line):
     """Runs the commands that the refusal of `line` prints."""
     for advice in shell(s, line, 1, "exists, but").stderr.splitlines():
-        if advice.startswith("  cairn"):
+        if "--partitions" in advice:  # the topic has keys
+            shell(s, advice, 1, "--give-up-order")
+            shell(s, advice + " --give-up-order")
+        elif advice.startswith("  cairn"):
             shell(s, advice)
         elif advice.startswith("Then repeat"):
             shell(s, line)

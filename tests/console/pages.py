@@ -946,6 +946,8 @@ class Tour:
 
     def nodes(self):
         b, s = self.b, self.s
+        for deleted in json.loads(s.run("topic list --deleted --json"))["topics"]:  # plans leave these out
+            s.run("topic purge %s --id %s --yes" % (deleted["name"], deleted["id"]))
         s.api("moves", "POST", {"goals": [{"topic": "new", "partition": i, "nodes": [1, 2, 3]} for i in range(6)]})
         wait_until("there is a plan", lambda: s.api("rebalance")["moves"] and not s.api("survey?moving")["partitions"], 90, 0.3)
         b.visit("nodes")

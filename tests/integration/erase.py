@@ -131,12 +131,12 @@ def restarts():
 
 def loss():
     """Corrupt batches of a rewritten partition are given up. Queues count them as lost, but not the erased records."""
-    with RottingCluster.started(BUILD, nodes=1, config=CONFIG) as cluster:
+    with RottingCluster.started(BUILD, nodes=1, config=CONFIG | UNCOMPRESSED) as cluster:
         node, cairn, corrupt = cluster.nodes[1], Cairn(cluster), [marker(name) for name in "abc"]
         cairn.run("topic create jobs -p 1")
         for keys, value in zip((("kept", "erased"), ("erased", "kept"), ("erased",)), corrupt, strict=True):
             cairn.run("produce jobs -K =", stdin="".join(f"{key}=job\n" for key in keys))
-            batch = wire.batch(value.encode(), 2)
+            batch = wire.batch(value.encode() + bytes(66_000), 2)  # so large that it shares its run with no other
             equal(
                 wire.Kafka(node).ask("produce", 9, name="jobs", acks=-1, timeout_ms=60000, records=batch).errors(), []
             )

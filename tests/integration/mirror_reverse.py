@@ -81,7 +81,8 @@ class Producer:
 
 def records(side, topic):
     done = side.attempt(f"consume {topic} --json")
-    return sorted((r["partition"], r["offset"], r["value"]) for r in map(json.loads, done.stdout.splitlines()))
+    lines = done.stdout.splitlines() if done.returncode == 0 else []
+    return sorted((r["partition"], r["offset"], r["value"]) for r in map(json.loads, lines))
 
 
 def lines_of(text):

@@ -6,10 +6,10 @@ import shlex
 import tempfile
 from types import SimpleNamespace
 
-from cluster import Cluster, check, say, wait_until
+from cluster import UNCOMPRESSED, Cluster, check, say, wait_until
 from restore import LIMIT_S, Cairn
 
-SMALL_LOG = {"log.max.bytes": "128M", "log.file.bytes": "8M", "log.reserve.bytes": "60M"}
+SMALL_LOG = {"log.max.bytes": "128M", "log.file.bytes": "8M", "log.reserve.bytes": "60M"} | UNCOMPRESSED
 LOG_BYTES = 68 << 20
 RECORD_BYTES = 100_000
 ROUND_RECORDS = 70

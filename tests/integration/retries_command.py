@@ -1,6 +1,5 @@
 """The command "cairn group retries": what it keeps, what it claims, and where it starts a share group."""
 
-import json
 import subprocess
 
 import wire
