@@ -18,7 +18,7 @@ from waiting import wait_until
 
 PEER, CLIENT, KAFKA = 7500, 7400, 9092
 NODES_MIN, NODES_MAX = 3, 5
-CONFIG = {"log.file.bytes": "32M", "log.max.bytes": "768M", "log.reserve.bytes": "32M", "stop.timeout.ms": "5000",
+CONFIG = {"log.file.bytes": "8M", "log.max.bytes": "768M", "log.reserve.bytes": "32M", "stop.timeout.ms": "5000",
           "group.initial.rebalance.delay.ms": "200", "auto.create.topics.enable": "false", "memory.max.bytes": "256M",
           "cache.bytes": "32M"}
 FAULTS = struct.Struct("6q")  # struct faults of native/preload.c
@@ -280,6 +280,10 @@ class Cluster:
             if not found or late:
                 return found
             time.sleep(1)
+
+    def packs(self):
+        """How many packs the local nodes have. With none, a run has not tested packing."""
+        return sum(1 for _ in Path(self.folder.disks).rglob("pack-*.log"))
 
     def damaged_without_cause(self):
         """The nodes that have found a corrupt replica on a sound disk. They rebuild it, so clients may notice nothing."""

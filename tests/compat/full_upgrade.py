@@ -4,7 +4,6 @@
 Every acknowledged record is read back after the upgrade, a downgrade, and the packing that follows finalizing.
 """
 
-import argparse
 import json
 import random
 import sys
@@ -13,7 +12,7 @@ from pathlib import Path
 sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
 
 from cairntest import Cairn, Cluster, check, say, wait_until
-from release import Build, Release
+from release import builds_to_upgrade
 
 CONFIG = {"log.max.bytes": "160M", "log.file.bytes": "8M", "log.reserve.bytes": "32M"}
 PARTITIONS = 4
@@ -92,13 +91,9 @@ def roll(cluster, build):
 
 
 def main():
-    parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("new", type=Build, metavar="BUILD")
-    parser.add_argument("--old", type=Build, metavar="BUILD", help="a build of 0.8.0 (built from git)")
-    args = parser.parse_args()
-    old = args.old or Release("a0185dcd").build()
+    old, new = builds_to_upgrade(__doc__)
     with Cluster(old.cairnd, config=CONFIG) as cluster:
-        cairn = Cairn(cluster, args.new.cairn)
+        cairn = Cairn(cluster, new.cairn)
         cluster.start()
         cluster.wait_formed(limit_s=120)
         kept, deleted = Payments(cairn, "kept"), Payments(cairn, "deleted")
@@ -106,7 +101,7 @@ def main():
             check(not kept.write() and not deleted.write(), "a log is full too early")
         kept.fill()
 
-        roll(cluster, args.new)
+        roll(cluster, new)
         kept.verify()
         cairn.until("topic delete-records deleted --all --yes")
         kept.await_room()
@@ -116,7 +111,7 @@ def main():
         roll(cluster, old)
         kept.verify()
 
-        roll(cluster, args.new)
+        roll(cluster, new)
         cairn.until("cluster upgrade --finalize --yes")
         kept.await_room()
         for node in cluster.nodes.values():

@@ -5,7 +5,6 @@ In a cluster of four nodes, the metadata leader predicts the loss of each node e
 while a replica of a compacted topic lags. Here a throttle keeps each restarted node behind until the leader has tried.
 """
 
-import argparse
 import json
 import os
 import signal
@@ -17,7 +16,7 @@ from pathlib import Path
 sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
 
 from cairntest import Cairn, Cluster, check, say, wait_until
-from release import ROOT, Build, Release
+from release import ROOT, builds_to_upgrade
 
 PARTITIONS = 4
 RECORDS = 2000  # written while a node is down
@@ -109,13 +108,9 @@ def one_new_node_protects_all(old, new):
 
 
 def main():
-    parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("new", type=Build, metavar="BUILD")
-    parser.add_argument("--old", type=Build, metavar="BUILD", help="a build of 0.8.0 (built from git)")
-    args = parser.parse_args()
-    old = args.old or Release("a0185dcd").build()
-    old_nodes_crash(old, args.new)
-    one_new_node_protects_all(old, args.new)
+    old, new = builds_to_upgrade(__doc__)
+    old_nodes_crash(old, new)
+    one_new_node_protects_all(old, new)
 
 
 if __name__ == "__main__":

@@ -1,5 +1,6 @@
 """The releases, their recorded fixtures, and builds of them."""
 
+import argparse
 import fcntl
 import subprocess
 from pathlib import Path
@@ -67,3 +68,12 @@ class Release:
 
 RELEASES = {path.name: Release(path.name) for path in sorted((HERE / "releases").iterdir())}
 LAST_RELEASE = RELEASES["a0185dcd"]  # Of the others, only the data is checked.
+
+
+def builds_to_upgrade(description):
+    """The build of 0.8.0 and the new one, as the command line of a test names them."""
+    parser = argparse.ArgumentParser(description=description)
+    parser.add_argument("new", type=Build, metavar="BUILD")
+    parser.add_argument("--old", type=Build, metavar="BUILD", help="a build of 0.8.0 (built from git)")
+    args = parser.parse_args()
+    return args.old or Release("a0185dcd").build(), args.new

@@ -4,7 +4,6 @@
 Release 0.8.0 founds the clusters. The commands are taken from the text that an operator sees, and given to a shell.
 """
 
-import argparse
 import contextlib
 import os
 import subprocess
@@ -15,7 +14,7 @@ sys.path[:0] = [str(Path(__file__).resolve().parents[1] / folder) for folder in 
 
 import wire
 from cairntest import Cairn, Cluster, check, say, wait_until
-from release import Build, Release
+from release import builds_to_upgrade
 
 PASSWORD = "correct-horse"
 FINALIZE = "cluster upgrade --finalize"
@@ -166,13 +165,9 @@ def the_commands_keep_everything(old, new):
 
 
 def main():
-    parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("new", type=Build, metavar="BUILD")
-    parser.add_argument("--old", type=Build, metavar="BUILD", help="a build of 0.8.0 (built from git)")
-    args = parser.parse_args()
-    old = args.old or Release("a0185dcd").build()
-    an_ordinary_cluster_gets_no_list(old, args.new)
-    the_commands_keep_everything(old, args.new)
+    old, new = builds_to_upgrade(__doc__)
+    an_ordinary_cluster_gets_no_list(old, new)
+    the_commands_keep_everything(old, new)
 
 
 if __name__ == "__main__":
