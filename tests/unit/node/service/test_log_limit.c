@@ -107,7 +107,7 @@ static void a_producer_waits_ten_seconds_for_a_cleaner_that_frees_nothing(void *
 
 static void ask_for_much_room(struct env *env, void *error)
 {
-    *(int *)error = wal_room(shard_wal(shard_of_node(1, 0)), WAL_FOR_BULK, LOG_BYTES * 2 / 5);
+    *(int *)error = wal_room(shard_wal(shard_of_node(1, 0)), WAL_FOR_BULK, LOG_BYTES / 3);
 }
 
 /* The log is not short of space, so only the writer gives the cleaner a reason. oracle_space.c limits the wait. */
@@ -117,6 +117,7 @@ static void a_large_writer_makes_the_cleaner_work(void **state)
     unsigned asked = 0;
 
     for (; error == ERR_BUSY; asked++) {
+        assert_true(asked < 100);
         assert_true(sim_node_call(d.nodes[0].machine, ask_for_much_room, &error));
         door_run(&d, 500);
     }
