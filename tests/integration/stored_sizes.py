@@ -49,7 +49,7 @@ def advise_by_plain_size(build):
 
         def sizes():
             cairn.run("--timeout 5s produce t", None, stdin=lines)
-            return re.search(r"t \((\d+) MiB in 1 partition, (\d+) MiB on disk", cairn.run("cluster check", None))
+            return re.search(r"t \((\d+) MiB in 1 partition; (\d+) MiB on disk", cairn.run("cluster check", None))
 
         plain_mib, stored_mib = map(int, wait_until("a finding names the topic", sizes, 120).groups())
         size_mib = cairn.json("topic describe t")["partitions"][0]["bytes"] >> 20

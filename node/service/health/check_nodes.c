@@ -124,11 +124,11 @@ static void name_largest_topics(const struct check *c, uint32_t shards, struct c
         size_t at = strlen(f->text);
         const char *unfinished = unfinished_records_of(all[i].topic);
         int size = snprintf(f->text + at, sizeof f->text - at,
-                            "%s%s%s (%" PRId64 " MiB in %u partition%s, %" PRId64 " MiB on disk%s%s)",
+                            "%s%s%s (%" PRId64 " MiB in %u partition%s%s%s; %" PRId64 " MiB on disk)",
                             i == 0 ? ": its largest topics are " : ", ", all[i].topic->deleted_ms != 0 ? "deleted " : "",
                             all[i].topic->name, all[i].plain_bytes >> 20, all[i].replicas, all[i].replicas == 1 ? "" : "s",
-                            all[i].bytes >> 20,
-                            unfinished != NULL ? ", which keeps " : "", unfinished != NULL ? unfinished : "");
+                            unfinished != NULL ? ", which keeps " : "", unfinished != NULL ? unfinished : "",
+                            all[i].bytes >> 20);
         f->text[(size_t)size < sizeof f->text - at ? at + (size_t)size : at] = '\0';
     }
     if (n > 0 && all[0].bytes >> 20 > 0) {

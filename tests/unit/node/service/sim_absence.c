@@ -539,7 +539,7 @@ static void the_finding_of_a_full_log_names_open_dead_letters(void **state)
         door_disconnect(c);
     }
     assert_true(
-        has_finding("log_filling", "partition, which keeps open dead letters)", "retention.hold.unfinished=false"));
+        has_finding("log_filling", "partition, which keeps open dead letters;", "retention.hold.unfinished=false"));
     door_close(&d);
 }
 
