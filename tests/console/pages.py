@@ -837,7 +837,7 @@ class Tour:
         self.judge("describe-only")
         s.cairn("acl revoke viewer --describe cluster")
         b.refresh()
-        for page, text in ("topics/orders/schema", "is not authorized"), ("", "payments"):
+        for page, text in ("topics/orders/schema", "is not authorized"), ("", "orders"):
             b.visit(page)
             b.shows(text, where="main")
             same("errors", b.text(".note.bad"), "")

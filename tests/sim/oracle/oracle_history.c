@@ -7,6 +7,7 @@
 #include <sys/param.h>
 #include <xxhash.h>
 
+#include "node/fsm/partition/erasure.h"
 #include "proto/base/entry.h"
 #include "proto/base/siphash.h"
 #include "proto/record/record_iter.h"
@@ -155,18 +156,21 @@ static bool erases_as_copy(struct oracle *o, const struct history_erasure *e,
 static void take_erasure(struct oracle *o, struct history *h, const Cairn__Command__PartitionEraseKeys *c)
 {
     struct history_erasure *e = h->erasures;
+    bool takes_tombstones = c->restored && c->state == ERASE_RESTORED; /* the source has removed them already */
 
     assert(c->secret.len == sizeof e->secret);
     while (e != NULL && memcmp(e->secret, c->secret.data, sizeof e->secret) != 0) {
         e = e->next;
     }
     if (e != NULL && e->done_index == UINT64_MAX) {
-        return; /* a node has repeated a request that is still pending */
+        e->takes_tombstones = e->takes_tombstones || takes_tombstones;
+        return; /* a node or a restore has repeated a request that is still pending */
     }
     e = malloc(sizeof *e);
     assert(e != NULL);
     *e = (struct history_erasure){
         .next = h->erasures, .request = c->request, .index = h->now.index, .done_index = UINT64_MAX};
+    e->takes_tombstones = takes_tombstones;
     memcpy(e->secret, c->secret.data, sizeof e->secret);
     h->erasures = e;
     bool has_other_hashes = false;
