@@ -85,12 +85,14 @@ def initramfs(path, programs=(), drivers=(), init=INIT):
     """Packs busybox, @programs (stripped, in /bin, with their libraries), and the kernel modules @drivers."""
     with tempfile.TemporaryDirectory() as folder:
         root, tree = Path(folder), modules()
-        for name in ("bin", "dev", "proc", "sys", "mnt", "tmp", "etc"):
+        for name in ("bin", "dev", "proc", "sys", "mnt", "tmp", "etc", "lib"):
             (root / name).mkdir()
         shutil.copy(next(package("busybox-static").glob("**/bin/busybox")), root / "bin")
         for program in programs:
             run("strip", "-o", root / "bin" / Path(program).name, program)
-            run("cp", "-L", "--parents", *re.findall(r"/\S+", run("ldd", program, text=True)), root)
+            listed = run("ldd", program, text=True)
+            run("cp", "-L", *re.findall(r"=> (/\S+)", listed), root / "lib")  # the guest's loader has no cache
+            run("cp", "-L", "--parents", *re.findall(r"^\s*(/\S+)", listed, re.MULTILINE), root)
         wanted = ("virtio_pci", "virtio_blk", "virtio_net", *drivers)
         listed = run("modprobe", "-d", tree.parents[2], "-S", tree.name, "--show-depends", "-a", *wanted, text=True)
         target = root / "lib/modules" / tree.name
