@@ -628,7 +628,8 @@ static bool is_voter(const struct partition *p)
     struct group_info info;
 
     group_info(p->replica.group, &info);
-    const struct core_member *self = core_config_find(group_config(p->replica.group), info.replica);
+    const struct core_config *config = group_config(p->replica.group); /* none while the replica loads */
+    const struct core_member *self = config != NULL ? core_config_find(config, info.replica) : NULL;
 
     return !info.failed && self != NULL && self->role == CORE_VOTER;
 }
