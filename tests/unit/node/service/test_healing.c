@@ -55,6 +55,7 @@ static void healing_stops_at_the_limit_and_is_undone_when_the_node_returns(void 
     heal_what_fits();
     assert_true(has_finding("node_not_emptied", "only up to 90 %", "copy.max.fill.percent"));
     write_for(20);
+    set_config("heal.after.ms", ""); /* so that only the return is a reason to move replicas */
     door_start(&d, LOST);
     WRITE_UNTIL(fullest_percent() <= 82 && is_fully_replicated())
     assert_false(healing_lacks_room());
@@ -357,13 +358,22 @@ static void a_compacted_replica_is_healed_only_with_room_for_its_passes(void **s
     assert_int_equal(replicas_on(roomy), 1);
 }
 
+static bool count_time_without_room(void *turns)
+{
+    *(unsigned *)turns += wal_room_bytes(shard_wal(shard_of_node(1, 0)), WAL_FOR_RECORDS) < 0;
+    return false;
+}
+
 static void the_passes_of_many_partitions_do_not_outrun_the_cleaner(void **state)
 {
+    unsigned turns = 0;
+
     begin(3, 80);
     set_topic_config("t", "segment.ms", "1000");
     set_topic_config("t", "cleanup.policy", "compact,delete");
-    IDLE_UNTIL(leader_partition(&topic)->index.extract.bytes > 0)
-    door_run(&d, 20000);
+    assert_false(door_until(&d, count_time_without_room, &turns, 30000));
+    assert_true(leader_partition(&topic)->index.extract.bytes > 0);
+    assert_int_equal(turns, 0);
     assert_int_equal(d.full_lines, 0);
 }
 
