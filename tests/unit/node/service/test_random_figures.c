@@ -345,7 +345,7 @@ static void read_surveys(void)
 {
     for (unsigned round = 0; round < ROUNDS; round++) {
         unsigned id = 1 + (round % d.n);
-        if (d.nodes[id - 1].node == NULL) {
+        if (d.nodes[id - 1].node == NULL || d.nodes[id - 1].doomed) { /* it may be removed before it answers */
             continue;
         }
         check_health(id);
