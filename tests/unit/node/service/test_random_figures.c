@@ -137,6 +137,7 @@ static void vary_logs(struct survey_shard *shard)
     scramble(s, sizeof *s);
     s->log_disk = disk;
     s->log_max_by_disk = coin();
+    s->log_holds_producers = coin();
     s->log_full = below(4) == 0;
     s->log_dead_bytes %= s->log_bytes + 1;
     if (coin()) {
