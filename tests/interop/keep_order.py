@@ -233,7 +233,7 @@ def commands(cluster, _folder):
     cairn.run("topic alter orders --partitions 4 --group billing", 2, "need --keep-order")
     cairn.run("topic alter orders --partitions 4 --release", 2, "cannot be combined")
     cairn.run("topic alter orders --partitions 5 --keep-order", 1, "such as 4 or 6")
-    cairn.run("topic alter orders --partitions 4 --keep-order --give-up-order", 2, "the opposite")
+    cairn.run("topic alter orders --partitions 4 --keep-order --give-up-order", 2, "cannot be combined")
     cairn.run("produce orders", stdin="no key\n")
     cairn.run("topic alter orders --partitions 4 --dry-run", says="could be altered")
     cairn.run("produce orders --fixed-key k", stdin="a key\n")
