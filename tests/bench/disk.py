@@ -5,6 +5,8 @@ size    The bytes that are stored and written for each byte of keys and values. 
         compression.type=zstd get the same records at the same time, and must return them unchanged.
 cpu     The node's CPU time for a bulk load, with and without log.compression.
 replay  The rate at which Kafka's Java client reads old JSON records from a cloud volume. It needs root.
+load    A producer's p99 beside 10 MB/s of JSON, and the peak rate of JSON, on the local disk and on a cloud volume.
+        It needs root, and --old for a comparison.
 """
 
 import argparse
@@ -13,7 +15,9 @@ import contextlib
 import functools
 import signal
 import statistics
+import subprocess
 import sys
+import threading
 import time
 from pathlib import Path
 
@@ -27,7 +31,7 @@ sys.path.insert(0, Confluent2.home)
 import meters
 import payloads
 import versus
-from cairntest import Cluster, check, wait_until
+from cairntest import Cairn, Cluster, check, wait_until
 from confluent_kafka import Consumer, Producer, TopicPartition
 from confluent_kafka.admin import AdminClient, NewTopic
 from monitoring import scrape
@@ -39,6 +43,8 @@ ENTRY_BYTES = 104  # that the log adds to a batch
 PAGE_BYTES = 12  # of the saved index for each batch. It grows in steps that are too large for a short run to measure
 NODE = {"http.listen": "127.0.0.1:0", "log.max.bytes": "6G"}
 DEFAULT_FILES = {"log.file.bytes": "64M"}
+CLOUD = ("ext4", 1000, False)
+PIECE_BYTES = 100_000  # that a producer of `load` gets at a time
 
 Load = collections.namedtuple("Load", "generate count rate codec", defaults=(0, "none"))
 LOADS = {
@@ -211,16 +217,58 @@ def cpu(args, _stack):
             print(f"{name}, {build}: {statistics.median(costs):.2f} CPU s/GB ({spread})", flush=True)
 
 
-def replay(args, stack):
-    cloud = ("ext4", 1000, False)
-    kafka = start_kafka(stack, cloud)
+def start_on_volume(stack, build_dir, cloud):
+    """Returns the cluster of one node, the folder of its volume, and its data directories."""
     directory, data_dirs, environment = versus.storage(stack, cloud, 1)
-    cluster = stack.enter_context(Cluster(str(args.build_dir / "node/cairnd"), 1, config=NODE | DEFAULT_FILES))
+    cluster = stack.enter_context(Cluster(str(build_dir / "node/cairnd"), 1, config=NODE | DEFAULT_FILES))
     cluster.environment = environment
-    node = cluster.nodes[1]
-    Path(node.data_dir).symlink_to(data_dirs[0])
+    Path(cluster.nodes[1].data_dir).symlink_to(data_dirs[0])
     cluster.start()
     cluster.wait_formed()
+    return cluster, directory, data_dirs
+
+
+def feed(cairn, lines, seconds, bytes_per_second=None):
+    """Returns the MB/s that were acknowledged."""
+    with cairn.start("produce payments", stdin=subprocess.PIPE, stderr=subprocess.DEVNULL) as producer:
+        begin, sent = time.monotonic(), 0
+        while time.monotonic() < begin + seconds:
+            at = sent % (len(lines) - PIECE_BYTES)
+            sent += producer.stdin.buffer.write(lines[at : at + PIECE_BYTES])
+            if bytes_per_second:
+                time.sleep(max(0, begin + sent / bytes_per_second - time.monotonic()))
+    check(producer.returncode == 0, "the producer has failed")
+    return sent / (time.monotonic() - begin) / 1e6
+
+
+def measure_load(program, build_dir, cloud, lines):
+    """The p99 in ms, and the peak rate. The first seconds close a file, so that there is one to pack."""
+    with contextlib.ExitStack() as stack:
+        cairn = Cairn(start_on_volume(stack, build_dir, cloud)[0], program)
+        cairn.run(f"topic create payments --partitions {PARTITIONS}")
+        feed(cairn, lines, 4, 20e6)
+        beside = threading.Thread(target=feed, args=(cairn, lines, 16, 10e6))
+        beside.start()
+        latency = cairn.json("bench produce --size 300 --rate 500 --linger 0 --seconds 15s")["latency_us"]
+        beside.join()
+        return latency["p99"] / 1000, feed(cairn, lines, 6)
+
+
+def steady_load(args, _stack):
+    lines = b"".join(value + b"\n" for _, value in generated(payloads.json_payments, 150_000))
+    builds = {"default": args.build_dir} | ({"old": args.old} if args.old else {})
+    program = args.build_dir / "client/cairn"
+    for disk, cloud in ("this disk", None), ("cloud volume", CLOUD):
+        rounds = [[measure_load(program, build, cloud, lines) for build in builds.values()] for _ in range(args.rounds)]
+        for name, results in zip(builds, zip(*rounds, strict=True), strict=True):
+            p99, rate = (" ".join(f"{x:.1f}" for x in sorted(figures)) for figures in zip(*results, strict=True))
+            print(f"{disk}, {name}: p99 {p99} ms; peak {rate} MB/s", flush=True)
+
+
+def replay(args, stack):
+    kafka = start_kafka(stack, CLOUD)
+    cluster, directory, data_dirs = start_on_volume(stack, args.build_dir, CLOUD)
+    node = cluster.nodes[1]
     targets = [(node.kafka_address, "history"), (kafka.servers, "history")]
     for target in targets:
         create(*target)
@@ -241,12 +289,12 @@ def replay(args, stack):
 
 
 def main():
-    parts = {"size": size, "cpu": cpu, "replay": replay}
+    parts = {"size": size, "cpu": cpu, "replay": replay, "load": steady_load}
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("build_dir", type=lambda text: Path(text).resolve())
     parser.add_argument("--parts", nargs="+", choices=list(parts), default=list(parts))
-    parser.add_argument("--old", type=lambda text: Path(text).resolve(), help="for cpu: also this build")
-    parser.add_argument("--rounds", type=int, default=3, help="of cpu and replay")
+    parser.add_argument("--old", type=lambda text: Path(text).resolve(), help="for cpu and load: also this build")
+    parser.add_argument("--rounds", type=int, default=3, help="of cpu, replay and load")
     args = parser.parse_args()
     signal.signal(signal.SIGTERM, signal.default_int_handler)  # so that volumes and cgroups are removed
     for part in args.parts:
