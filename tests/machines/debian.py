@@ -37,7 +37,7 @@ def system(programs):
             shutil.copy(draft / "key.pub", root / "etc/ssh")
             for name in libraries:
                 if not (root / name[1:]).is_symlink() and not (root / name[1:]).exists():
-                    shutil.copy(name, root / name[1:])
+                    shutil.copy(name, root / "usr/local/lib")  # the compiler's folder does not exist there
             vm.run("chroot", root, "sh", "-ec", SETUP)
             vm.run(
                 "mkfs.ext4",
