@@ -488,7 +488,8 @@ void sleep_answered(struct group *g, const struct word *word); /* a follower sle
 bool word_is_message(const uint8_t *header, size_t size);
 void word_receive(struct group_host *host, uint32_t node, uint64_t group, const uint8_t *header, size_t size);
 void word_say(struct group *g, enum word_type type, const struct core_member *to);
-void words_led(struct group *g, uint64_t candidate);
+/* To a replica that was heard from. It may be no member any more, or not yet in this replica's log. */
+void word_answer(struct group *g, enum word_type type, uint64_t replica);
 void words_remind(struct group *g, const struct core_message *m); /* call it with each message for the core */
 void words_stopped_leading(struct group *g); /* tells all others */
 /* The timer of this replica is due. If it follows a leader whose node lives, it asks there, and waits again. */

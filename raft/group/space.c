@@ -209,10 +209,14 @@ void space_ask_leader(struct group *g)
         !wal_is_full(g->host->wal)) {
         return;
     }
-    const struct core_member *leader = core_config_find(core_config(g->core), core_leader(g->core));
-    if (leader != NULL && leader->id != g->replica) {
+    uint64_t leader = core_leader(g->core);
+
+    if (MUTANT(FULL_ASKS_ONLY_MEMBERS) && core_config_find(core_config(g->core), leader) == NULL) {
+        return;
+    }
+    if (leader != 0 && leader != g->replica) {
         g->no_room.ask_ms = g->host->now_ms + NO_ROOM_ASK_MS;
-        word_say(g, WORD_NO_ROOM, leader);
+        word_answer(g, WORD_NO_ROOM, leader);
     }
 }
 

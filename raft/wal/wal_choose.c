@@ -186,6 +186,11 @@ static uint64_t rank_fragment(const struct wal *wal, const struct wal_file *file
     return file->is_pack && (file->scattered || is_small) ? UINT64_MAX - file->sequence : 0;
 }
 
+static uint64_t rank_smallest(const struct wal *wal, const struct wal_file *file)
+{
+    return rank_fragment(wal, file) > 0 ? UINT64_MAX - file->live_bytes : 0;
+}
+
 static bool may_move(const struct wal *wal, const struct wal_file *file, const struct wal_choice *choice)
 {
     for (uint32_t i = 0; i < choice->n; i++) {
@@ -224,7 +229,8 @@ static bool is_freeing_files(const struct wal *wal)
 }
 
 /* A move reserves its bytes like any other write. Its files share the free space with the other logs, and with new
- * records. But the log's reserve stands ready for one file, once the last move has given it back. */
+ * records. But the log's reserve stands ready for one file, once the last move has given it back. Small
+ * files may share that, or a full log would make a tiny pack of each. */
 static bool add(const struct wal *wal, struct wal_choice *choice, struct wal_file *file)
 {
     if (file == nullptr || choice->n == WAL_CARRY_FILES_MAX) {
@@ -237,13 +243,15 @@ static bool add(const struct wal *wal, struct wal_choice *choice, struct wal_fil
     for (uint32_t i = 0; i < choice->n; i++) {
         entries += choice->files[i]->live_entries;
     }
-    bool joins = (int64_t)(choice->bytes + target.bytes) <= room && target.is_pack == (choice->packs_max > 0) &&
+    uint64_t bytes = choice->bytes + target.bytes;
+    bool is_small = target.is_pack && bytes <= MIN(wal->params.file_size_bytes, wal_disk_free(wal) / 2);
+    bool joins = ((int64_t)bytes <= room || is_small) && target.is_pack == (choice->packs_max > 0) &&
                  entries <= WAL_CARRY_ENTRIES_MAX;
 
     if (!target.fits || (choice->n > 0 && !joins)) {
         return false;
     }
-    if ((int64_t)target.bytes > room && is_freeing_files(wal)) {
+    if ((int64_t)bytes > room && is_freeing_files(wal)) {
         return false;
     }
     choice->files[choice->n++] = file;
@@ -274,8 +282,9 @@ static bool choose_by_gain(const struct wal *wal, struct wal_choice *choice, ran
     return choice->n > 0;
 }
 
-/* A merge makes at most half as many packs as it takes, and none of them is scattered. So merges end. */
-static bool choose_fragments(const struct wal *wal, struct wal_choice *choice)
+/* A merge makes at most half as many packs as it takes, and none of them is scattered. So merges end. If space is
+ * short, a few are enough, provided that their own blocks are worth the move. */
+static bool choose_fragments(const struct wal *wal, struct wal_choice *choice, bool for_space)
 {
     uint64_t after_ms = wal->params.tuning.sort_after_ms;
     uint32_t n = 0;
@@ -289,10 +298,12 @@ static bool choose_fragments(const struct wal *wal, struct wal_choice *choice)
         }
     }
     *choice = (struct wal_choice){.reason = WAL_MOVE_MERGES};
-    while ((is_due || n >= WAL_CARRY_FILES_MAX) && add(wal, choice, best_file(wal, choice, rank_fragment))) {
+    while ((for_space || is_due || n >= WAL_CARRY_FILES_MAX) &&
+           add(wal, choice, best_file(wal, choice, for_space ? rank_smallest : rank_fragment))) {
     }
     choice->packs_max = MIN(choice->packs_max, choice->n / 2);
-    return choice->n >= 2;
+    return choice->n >= 2 &&
+           (!for_space || (choice->n - 1) * WAL_PACK_FIXED_BYTES >= choice->bytes / 100 * WAL_GAIN_LEAST);
 }
 
 static bool choose_best(const struct wal *wal, struct wal_choice *choice, enum wal_reason reason, rank_fn *rank_of)
@@ -313,7 +324,7 @@ static bool choose_optional(struct wal *wal, struct wal_choice *choice, const st
         is_chosen = choose_best(wal, choice, WAL_MOVE_SORTS, rank_scattered);
     }
     if (!is_chosen && has_bandwidth) {
-        is_chosen = choose_fragments(wal, choice);
+        is_chosen = choose_fragments(wal, choice, false);
     }
     return is_chosen && ((int64_t)choice->bytes <= wal_room_bytes(wal, WAL_FOR_RECORDS) || MUTANT(PACKS_FILL_LOG));
 }
@@ -330,6 +341,9 @@ static bool choose_files(struct wal *wal, struct wal_choice *choice, const struc
         return true;
     }
     if (must_free(wal, space) && choose_by_gain(wal, choice, rank_by_gain)) {
+        return true;
+    }
+    if (is_short(wal, space) && choose_fragments(wal, choice, true) && !MUTANT(FULL_LOG_KEEPS_TINY_PACKS)) {
         return true;
     }
     if (!wal->purge.defers_cleaning && choose_optional(wal, choice, space)) {

@@ -310,7 +310,7 @@ void stand_after_vote(struct group *g, const struct core_message *m)
         g->refused.vote = m->vote;
         /* The candidate may wait long only if this replica can stand in its place. */
         if (nodes_living_leader(g) != NULL && votes(g) && compare_logs(g, &m->vote) <= 0) {
-            words_led(g, m->from);
+            word_answer(g, WORD_LED, m->from);
         }
     } else if (is_needed(g) && compare_logs(g, &m->vote) < 0) {
         stand_now(g); /* nobody else can win */

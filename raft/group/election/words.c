@@ -86,11 +86,10 @@ void word_say(struct group *g, enum word_type type, const struct core_member *to
     }
 }
 
-/* The candidate may be no member any more. */
-void words_led(struct group *g, uint64_t candidate)
+void word_answer(struct group *g, enum word_type type, uint64_t replica)
 {
-    const struct group_peer *peer = group_peer(g, candidate);
-    struct word word = {.type = WORD_LED, .from = g->replica, .to = candidate, .term = core_term(g->core)};
+    const struct group_peer *peer = group_peer(g, replica);
+    struct word word = {.type = (uint8_t)type, .from = g->replica, .to = replica, .term = core_term(g->core)};
 
     if (peer != NULL && peer->node != 0) {
         g->host->stats.sends_dropped += say(g->host, peer->node, g->id, &word) != 0;

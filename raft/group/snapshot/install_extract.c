@@ -149,8 +149,12 @@ static bool claim_room(struct group *g)
     if (is_own) {
         return false; /* the cleaner may be about to free enough */
     }
-    /* A leader puts compaction off while it is asked for its extract, so the long pause lets it make a smaller one. */
-    g->extracts.pause_until_ms = host->now_ms + (is_claimed ? NO_ROOM_ASK_MS : NO_ROOM_PAUSE_MS);
+    /* A leader puts compaction off while it is asked for its extract, so the long pause lets it make a smaller one.
+     * Only a copy that has not had its turn asks again soon. */
+    bool has_begun = install_merges(g) ? g->extracts.merge.has_head : install_source(g) != 0;
+    bool awaits_turn = is_claimed && (!has_begun || MUTANT(FAILED_COPY_HOLDS_LEADER));
+
+    g->extracts.pause_until_ms = host->now_ms + (awaits_turn ? NO_ROOM_ASK_MS : NO_ROOM_PAUSE_MS);
     g->extracts.mender_until_ms = 0;
     if (install_source(g) != 0) {
         group_extract_cancel(g, g->extracts.ticket);
@@ -304,11 +308,11 @@ bool install_mends(const struct group *g)
 
 void install_mend(struct group *g, uint64_t from, uint64_t index)
 {
-    const struct core_member *member = core_config_find(core_config(g->core), from);
+    const struct group_peer *peer = from == 0 ? NULL : group_peer(g, from);
     struct group_extracts *x = &g->extracts;
     struct state_message m = {.type = ASK_EXTRACT, .from = g->replica, .to = from, .extracted = index - (index > 0)};
 
-    if (member == NULL || g->ops->extracted == NULL || g->install != NULL || x->writes > 0 ||
+    if (peer == NULL || peer->node == 0 || g->ops->extracted == NULL || g->install != NULL || x->writes > 0 ||
         g->host->now_ms < x->pause_until_ms || (install_mends(g) && x->mender != from)) {
         return;
     }
@@ -319,5 +323,5 @@ void install_mend(struct group *g, uint64_t from, uint64_t index)
     if (install_source(g) == from) {
         install_ask_for_rest(g, &m);
     }
-    (void)install_send(g, group_address_node(member->address), &m, NULL, 0); /* else the next round of repair asks */
+    (void)install_send(g, peer->node, &m, NULL, 0); /* else the next round of repair asks */
 }

@@ -438,6 +438,9 @@ static void fill_while_following(struct full *f)
     for (unsigned i = 0; i < f->partitions; i++) {
         most_bytes = MAX(most_bytes, f->lanes[i].bytes);
     }
+    if (f->kind == ONCE) { /* only its index goes, so the records must fit */
+        lag_bytes = MAX(MIN(lag_bytes, (f->room_bytes / 100 * 60) - most_bytes), 0);
+    }
     write_until(f, most_bytes + lag_bytes);
     if (f->kind == COMPACTED) {
         check_copy_room(f);

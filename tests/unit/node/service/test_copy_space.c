@@ -277,6 +277,32 @@ static void new_partitions_avoid_a_nearly_full_node_but_it_leads_its_share(void 
     STEP_UNTIL(cluster_node_room(node_cluster(d.nodes[0].node), TARGET) == RANK_ROOM_ENOUGH)
 }
 
+static bool is_full(unsigned id)
+{
+    return wal_is_full(shard_wal(shards_at(shards_of(id), 0)));
+}
+
+/* The entry that adds the leader comes after those that the follower has room for. */
+static void a_full_follower_frees_what_a_leader_that_it_does_not_know_has_deleted(void **state)
+{
+    set_config("copy.max.bytes.per.second", "10000000");
+    topic = create_on("t", "123");
+    door_kill(&d, 3);
+    for (unsigned i = 0; i < 300; i++) {
+        assert_int_equal(door_produce(admin, &topic, 0, 40000), 0);
+    }
+    move("t", "4231");
+    STEP_UNTIL(health().voters == 4 && group_transfer(leader_partition(&topic)->replica.group, TARGET) == 0)
+    pass_seconds(2);
+    assert_int_equal(door_leader(&d, &topic, 0), TARGET);
+    d.nodes[2].log_max_bytes = 12 * MIB;
+    door_start(&d, 3);
+    pass_seconds(2);
+    STEP_UNTIL(is_full(3))
+    set_topic_config("t", "retention.bytes", "5000000");
+    STEP_UNTIL(health().n_level == 4 && !is_full(3))
+}
+
 /* ---- the source's compaction ---- */
 
 static void a_move_ends_at_85_percent(void **state)
@@ -348,6 +374,7 @@ int main(int argc, char **argv)
         SMALL(a_copy_that_replaces_a_dead_replica_fills_its_target_only_on_request),
         SMALL(a_repair_in_place_waits_for_room),
         SMALL(new_partitions_avoid_a_nearly_full_node_but_it_leads_its_share),
+        SMALL(a_full_follower_frees_what_a_leader_that_it_does_not_know_has_deleted),
         SMALL(a_move_ends_at_85_percent),
         SMALL(a_repair_ends_at_85_percent),
         SMALL(a_copy_that_is_restarted_is_reported_and_loses_the_default_throttle),

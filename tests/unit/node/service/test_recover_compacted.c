@@ -311,6 +311,29 @@ static void a_merge_goes_on_when_commands_have_used_up_the_share_of_extracts(voi
     assert_true(door_until(&d, all_have_everything, NULL, LIMIT_MS));
 }
 
+static bool has_merged_a_segment(void *unused)
+{
+    return merged_segments() > 0;
+}
+
+static bool leader_may_compact(void *unused)
+{
+    return !group_extract_disturbs(leader_partition(&topic)->replica.group, 0);
+}
+
+static void a_copy_that_has_lost_its_turn_lets_its_leader_compact(void **state)
+{
+    leave_follower_behind_in_partition_of_70_percent();
+    assert_true(door_until(&d, has_merged_a_segment, NULL, 10000));
+    struct group_host *host = replica_on(SURVIVOR)->replica.group->host;
+
+    host->wal->params.budget->max_bytes = d.log_max_bytes / 2;
+    host->extracting.group = raft_group + 1;
+    host->extracting.until_ms = UINT64_MAX;
+    assert_false(leader_may_compact(NULL));
+    assert_true(door_until(&d, leader_may_compact, NULL, NO_ROOM_PAUSE_MS));
+}
+
 /* The reserve's share would admit these entries, but other programs have filled the disk. */
 static void add_more_than_disk_takes(struct env *env, void *error)
 {
@@ -514,6 +537,8 @@ int main(void)
                                         setup_compacted, teardown),
         cmocka_unit_test_setup_teardown(a_merge_goes_on_when_commands_have_used_up_the_share_of_extracts,
                                         setup_compacted, teardown),
+        cmocka_unit_test_setup_teardown(a_copy_that_has_lost_its_turn_lets_its_leader_compact, setup_compacted,
+                                        teardown),
         cmocka_unit_test_setup_teardown(a_step_of_an_extract_is_refused_if_the_disk_cannot_take_it, setup_compacted,
                                         teardown),
         cmocka_unit_test(skipping_ends_open_transactions_without_an_abort),

@@ -753,6 +753,24 @@ static void a_full_log_is_not_sorted(void **state)
     assert_int_equal(fx_stats(fx).bytes_coalesced, 0);
 }
 
+static void a_full_log_merges_its_tiny_packs(void **state)
+{
+    struct fx *fx = *state;
+
+    for (unsigned i = 0; i < 12; i++) {
+        append(fx, PAYMENTS, 3, EVENT);
+        pack_all(fx);
+    }
+    uint64_t used_bytes = space_of(fx).used_bytes;
+
+    assert_true(used_bytes >= 12 * WAL_PACK_FIXED_BYTES);
+    fx->params.size_max_bytes = fx->params.reserve_bytes + (used_bytes * 3 / 4);
+    fx_reopen(fx);
+    sim_world_run_for(fx->world, 30 * SIM_S);
+    assert_int_equal(wal_room(fx->wal, WAL_FOR_RECORDS, 0), 0);
+    assert_whole(fx, PAYMENTS, 1, 36);
+}
+
 static void use_volume(struct fx *fx)
 {
     struct sim_disk_knobs *disk = sim_node_disk_knobs(fx->node);
@@ -839,6 +857,7 @@ int main(void)
         TEST(a_full_log_gets_room_when_packs_are_allowed_without_a_restart),
         TEST(a_pack_that_the_disk_cannot_take_is_given_up),
         TEST(a_full_log_is_not_sorted),
+        TEST(a_full_log_merges_its_tiny_packs),
         TEST(packing_yields_to_a_saturated_disk_and_catches_up),
         TEST(the_cleaner_stays_within_the_spare_bandwidth),
     };
