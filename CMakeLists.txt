@@ -1,5 +1,5 @@
 cmake_minimum_required(VERSION 4.4)
-project(cairn VERSION 0.8.0 LANGUAGES C)
+project(cairn VERSION 0.9.0 LANGUAGES C)
 
 if(CMAKE_C_COMPILER_ID STREQUAL GNU AND CMAKE_C_COMPILER_VERSION VERSION_GREATER_EQUAL 16)
     # Without this, {0} clears only the first member of a union, and protobuf-c frees the rest of a oneof as a pointer.

@@ -16,9 +16,9 @@
 #ifndef CAIRN_VERSION_H
 #define CAIRN_VERSION_H
 
-#define CAIRN_VERSION "0.8.0"
+#define CAIRN_VERSION "0.9.0"
 #define CAIRN_VERSION_MAJOR 0
-#define CAIRN_VERSION_MINOR 8
+#define CAIRN_VERSION_MINOR 9
 #define CAIRN_VERSION_PATCH 0
 
 #define CAIRN_VERSION_AT_LEAST(major, minor, patch)                                                                    \
