@@ -1,7 +1,7 @@
 cairn_room(cairn_node SOURCES descriptors.c node.c node_metrics.c LIBS cairn_conn cairn_http cairn_control cairn_machine)
 
-add_executable(cairnd main.c bucket_delete.c bucket_segments.c bucket_tool.c cpu_throttling.c crash.c disk_check.c fsck.c
-    log_file.c prepare_disk.c replaced.c report.c key_tool.c safety.c size_check.c system_disk.c)
+file(GLOB daemon CONFIGURE_DEPENDS daemon/*.c)
+add_executable(cairnd ${daemon})
 target_compile_definitions(cairnd PRIVATE CAIRN_VERSION="${PROJECT_VERSION}")
 target_link_libraries(cairnd PRIVATE cairn_node cairn_config cairn_env cairn_env_s3 PkgConfig::JANSSON)
 install(TARGETS cairnd RUNTIME DESTINATION ${CMAKE_INSTALL_BINDIR})

@@ -57,7 +57,8 @@ ARROWS = {
     "node/http": VERBS | API | PLAN | {"node/registry", "node/proxy"},
     "node/conn": SERVICE | DOORS,
     "node/config": CONTROL,
-    "node": SERVICE | DOORS | {"node/conn", "node/config", "node/registry"},  # main.c, node.c
+    "node": SERVICE | DOORS | {"node/conn", "node/config", "node/registry"},  # node.c
+    "node/daemon": SERVICE | DOORS | {"node", "node/conn", "node/config", "node/registry"},
     "client": PROTO | TLS | SCHEMA | API | PLAN | {"proto/net"},
 }
 
@@ -66,7 +67,7 @@ SYSTEM = [
     (r"raft\.h|raft/.*", ("raft/core",), "libraft is driven in raft/core only"),
     (r"uv\.h|uv/.*", ("proto/net", "raft/env", "client/src"), "libuv is used in proto/net, raft/env and client/src only"),
     (r"pthread\.h|threads\.h|semaphore\.h",
-     ("raft/env", "node/shard", "node/log_file.c", "node/log_file.h", "client/src", "client/examples",
+     ("raft/env", "node/shard", "node/daemon/log_file.c", "node/daemon/log_file.h", "client/src", "client/examples",
       "proto/base/buf.c", "proto/base/intern.c", "proto/net/resolver.c"),
      "threads and locks belong to raft/env, node/shard and client/src"),
 ]
@@ -268,10 +269,10 @@ CASES = [
     ("node/kafka/a.c", '#include "node/native/door.h"', "may not use node/native"),
     ("node/http/a.c", '#include "node/kafka/door.h"', "may not use node/kafka"),
     ("node/conn/a.c", '#include "node/native/door.h"', None),
-    ("node/main.c", '#include "node/conn/conn.h"\n#include "node/config/config.h"', None),
+    ("node/daemon/main.c", '#include "node/conn/conn.h"\n#include "node/config/config.h"', None),
     ("node/conn/a.c", '#include "node/config/config.h"', "may not use node/config"),
     ("node/config/a.c", '#include "node/control/control.h"', None),
-    ("node/main.c", '#include "client/src/engine.h"', "may not use client"),
+    ("node/daemon/main.c", '#include "client/src/engine.h"', "may not use client"),
     ("client/src/a.c", '#include "proto/native/frame.h"', None),
     ("client/src/a.c", '#include "raft/env/env.h"', "may not use raft/env"),
     ("client/cli/a.c", '#include "node/config/config.h"', "may not use node"),
@@ -302,7 +303,7 @@ CASES = [
     ("raft/wal/a.c", "clock_gettime(CLOCK_MONOTONIC, &t);", "clock_gettime()"),
     ("node/fsm/txn/a.c", "x = rand ();", "rand()"),
     ("node/control/a.c", "x = random();", "random()"),
-    ("node/main.c", "gettimeofday(&tv, NULL);", "gettimeofday()"),
+    ("node/daemon/main.c", "gettimeofday(&tv, NULL);", "gettimeofday()"),
     ("proto/native/a.h", "getrandom(b, 8, 0);", "getrandom()"),
     ("node/shard/a.c", "usleep(1);", "usleep()"),
     ("raft/env/env_uv.c", "clock_gettime(CLOCK_MONOTONIC, &t); getrandom(b, 8, 0);", None),

@@ -404,7 +404,7 @@ static void check_node(struct check *c, const struct metadata_node *n, uint32_t 
     }
 }
 
-/* In a container, no file is ever replaced, so node/replaced.c cannot notice an upgrade. Each node looks, because the
+/* In a container, no file is ever replaced, so node/daemon/replaced.c cannot notice an upgrade. Each node looks, because the
  * one that checks the whole cluster may run the older program. */
 void check_programs(struct check *c)
 {

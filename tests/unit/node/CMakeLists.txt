@@ -103,7 +103,7 @@ foreach(name test_access test_required_logins test_sessions sim_access sim_expir
 endforeach()
 cairn_test(sim_remedies LIBS cairn_test_door $<TARGET_PROPERTY:cairn_cli,LINK_LIBRARIES>
     SOURCES service/sim_remedies.c fixture/cairn_command.c ../../sim/libcairn/real_client_driver.c
-            ../../../node/disk_check.c "$<FILTER:$<TARGET_OBJECTS:cairn_cli>,EXCLUDE,/cli/main[.]c>"
+            ../../../node/daemon/disk_check.c "$<FILTER:$<TARGET_OBJECTS:cairn_cli>,EXCLUDE,/cli/main[.]c>"
     LINK_OPTIONS LINKER:--wrap=driver_start,--wrap=driver_run,--wrap=poll,--wrap=uv_sem_wait,--wrap=clock_ns
                  LINKER:--wrap=cli_limit,--wrap=cli_confirm,--wrap=cairn_survey_free,--wrap=statvfs)
 target_compile_definitions(sim_remedies PRIVATE CAIRN_SOURCE_DIR="${CMAKE_SOURCE_DIR}")

@@ -12,7 +12,7 @@
 
 #include "node/cluster/cluster_internal.h"
 #include "node/cluster/log_dirs.h"
-#include "node/disk_check.h"
+#include "node/daemon/disk_check.h"
 #include "proto/base/crc32c.h"
 #include "proto/base/text.h"
 #include "raft/wal/wal_internal.h"
@@ -128,7 +128,7 @@ static unsigned failures;
 static regmatch_t match[2]; /* of the last call of matches() */
 
 __typeof__(statvfs) __wrap_statvfs;
-int __wrap_statvfs(const char *path, struct statvfs *fs) /* for node/disk_check.c */
+int __wrap_statvfs(const char *path, struct statvfs *fs) /* for node/daemon/disk_check.c */
 {
     struct sim_disk *disk = &door.world->current->node->disk;
     uint64_t room_bytes = sim_disk_room_bytes(disk, sim_disk_lookup(disk, path));

@@ -4,7 +4,7 @@
 
 #include "node/config/config.h"
 #include "node/http/metrics.h"
-#include "node/log_file.h"
+#include "node/daemon/log_file.h"
 #include "node/node.h"
 #include "node/service/health/service_report.h"
 

@@ -1,4 +1,4 @@
-#include "node/bucket_segments.h"
+#include "node/daemon/bucket_segments.h"
 
 #include <stdlib.h>
 #include <string.h>

@@ -1,4 +1,4 @@
-#include "node/prepare_disk.h"
+#include "node/daemon/prepare_disk.h"
 
 #include <errno.h>
 #include <stdlib.h>
@@ -7,7 +7,7 @@
 #include <unistd.h>
 
 #include "node/cluster/log_dirs.h"
-#include "node/safety.h"
+#include "node/daemon/safety.h"
 #include "raft/env/env_uv.h"
 
 #define FAIL(...) (snprintf(errmsg, CONFIG_ERRMSG_SIZE, "prepare-disk: " __VA_ARGS__), ERR_CONFIG)

@@ -1,4 +1,4 @@
-#include "node/key_tool.h"
+#include "node/daemon/key_tool.h"
 
 #include <stdio.h>
 #include <stdlib.h>

@@ -1,4 +1,4 @@
-#include "node/crash.h"
+#include "node/daemon/crash.h"
 
 #include <dlfcn.h>
 #include <execinfo.h>

@@ -1,4 +1,4 @@
-#include "node/disk_check.h"
+#include "node/daemon/disk_check.h"
 
 #include <inttypes.h>
 #include <stdio.h>

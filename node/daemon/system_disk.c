@@ -1,4 +1,4 @@
-#include "node/system_disk.h"
+#include "node/daemon/system_disk.h"
 
 #include <dirent.h>
 #include <fcntl.h>

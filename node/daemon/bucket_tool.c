@@ -1,4 +1,4 @@
-#include "node/bucket_tool.h"
+#include "node/daemon/bucket_tool.h"
 
 #include <getopt.h>
 #include <inttypes.h>
@@ -8,9 +8,9 @@
 #include <string.h>
 #include <sys/param.h>
 
-#include "node/bucket_delete.h"
-#include "node/bucket_segments.h"
-#include "node/key_tool.h"
+#include "node/daemon/bucket_delete.h"
+#include "node/daemon/bucket_segments.h"
+#include "node/daemon/key_tool.h"
 #include "proto/bucket/key_text.h"
 #include "raft/bucket/read/backup_verify.h"
 #include "raft/env/azure/azure.h"

@@ -1,4 +1,4 @@
-#include "node/safety.h"
+#include "node/daemon/safety.h"
 
 #include <fcntl.h>
 #include <stdlib.h>

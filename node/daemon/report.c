@@ -1,4 +1,4 @@
-#include "node/report.h"
+#include "node/daemon/report.h"
 
 #include <stdlib.h>
 

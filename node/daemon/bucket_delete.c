@@ -1,4 +1,4 @@
-#include "node/bucket_delete.h"
+#include "node/daemon/bucket_delete.h"
 
 #include <inttypes.h>
 #include <jansson.h>

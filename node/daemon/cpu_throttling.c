@@ -1,4 +1,4 @@
-#include "node/cpu_throttling.h"
+#include "node/daemon/cpu_throttling.h"
 
 #include <inttypes.h>
 #include <sys/resource.h>

@@ -1,4 +1,4 @@
-#include "node/replaced.h"
+#include "node/daemon/replaced.h"
 
 #include <limits.h>
 #include <string.h>

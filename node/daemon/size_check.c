@@ -1,4 +1,4 @@
-#include "node/size_check.h"
+#include "node/daemon/size_check.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
@@ -8,7 +8,7 @@
 
 #include "node/cluster/log_dirs.h"
 #include "node/cluster/log_limits.h"
-#include "node/safety.h"
+#include "node/daemon/safety.h"
 #include "raft/env/env_uv.h"
 
 #define LOG_FILE_PREFIX "wal-"

@@ -1,4 +1,4 @@
-#include "node/fsck.h"
+#include "node/daemon/fsck.h"
 
 #include <errno.h>
 #include <fcntl.h>

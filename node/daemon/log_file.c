@@ -1,4 +1,4 @@
-#include "node/log_file.h"
+#include "node/daemon/log_file.h"
 
 #include <assert.h>
 #include <errno.h>
