@@ -10,10 +10,25 @@ from cluster import CLIENT, KAFKA
 ANSWER_LIMIT_S = 60  # every command ends by itself long before
 HERE = os.path.dirname(os.path.abspath(__file__))
 UNKNOWN_OUTCOME = 18
+TEXT = "currency=EUR;status=authorized;method=card;description=an-order-in-the-web-shop-to-be-delivered-to-the-address-of-the-invoice"
 
 
 class ClientError(Exception):
     """The client could not do it, or nobody knows whether it did."""
+
+
+def with_text(number):
+    """A value that compresses about as well as a payment does. It has at most 200 bytes."""
+    return "%d/customer=%d;amount=%d;%s" % (number, number * 7919 % 5000, number * 104729 % 100000, TEXT)
+
+
+def number_of(value):
+    """@value: [KEY:]NUMBER, or [KEY:]with_text(NUMBER)"""
+    value = value.rpartition(":")[2]
+    number, slash, _ = value.partition("/")
+    if slash and value != with_text(int(number)):
+        raise RuntimeError("a record has changed: " + value)
+    return int(number)
 
 
 class Client:
@@ -67,7 +82,7 @@ class Client:
         begin = 1 + 2 * int(answer[0])
         moved = [(t, int(p)) for t, p in zip(answer[1:begin:2], answer[2:begin:2])]
         words = answer[begin:]
-        return moved, [(t, int(p), int(o), int(v.rpartition(":")[2]))
+        return moved, [(t, int(p), int(o), number_of(v))
                        for t, p, o, v in zip(*(words[i::4] for i in range(4)))]
 
     def commit(self, offsets):

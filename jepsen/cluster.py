@@ -4,6 +4,7 @@ import itertools
 import json
 import mmap
 import os
+import secrets
 import signal
 import struct
 import subprocess
@@ -18,6 +19,7 @@ from waiting import wait_until
 
 PEER, CLIENT, KAFKA = 7500, 7400, 9092
 NODES_MIN, NODES_MAX = 3, 5
+IDS_MAX = 100  # of the nodes that join during a run
 CONFIG = {"log.file.bytes": "8M", "log.max.bytes": "768M", "log.reserve.bytes": "32M", "stop.timeout.ms": "5000",
           "group.initial.rebalance.delay.ms": "200", "auto.create.topics.enable": "false", "memory.max.bytes": "256M",
           "cache.bytes": "32M"}
@@ -129,6 +131,11 @@ class Node:
                               capture_output=True, text=True, timeout=10, check=True)
         return done.stdout
 
+    def refuses_anonymous(self):
+        command = [*self.enter, "env", "--unset=CAIRN_PROFILE", self.cluster.cairn, "topic", "list"]
+        done = subprocess.run([*command, "-b", "%s:%d" % (self.address, CLIENT)], capture_output=True, text=True)
+        return done.returncode != 0 and "authenticat" in done.stderr
+
     def alive(self):
         return self.process is not None and self.process.poll() is None
 
@@ -217,6 +224,24 @@ class Cluster:
             node.start()
         wait_until("the cluster forms; see %s" % self.nodes[0].log_path, lambda: all(node.serves for node in self.nodes),
                    limit_s, 0.05, fail=RuntimeError)
+
+    def require_logins(self):
+        """From now on `cairn` runs as an administrator, and the clients as a user who has ACLs. They find their
+        credentials in the environment."""
+        def run(line, stdin=""):
+            command = [self.cairn, "-b", "unix:%s/admin.sock" % self.nodes[0].data_path, *line.split()]
+            wait_until(line, lambda: subprocess.run(command, input=stdin, text=True, capture_output=True).returncode == 0,
+                       60, 0.2, fail=RuntimeError)
+        password, profile = secrets.token_hex(), Path(self.folder.disks, "operator.profile")
+        profile.touch(0o600)
+        profile.write_text("user = operator\npassword = %s\n" % password)
+        run("user create operator --admin", password)
+        run("user create service", password)
+        run("acl allow service --all * --all group:* --all transactional-id:*")
+        run("config alter authentication=required --force join.allowed.nodes=" + ",".join(map(str, range(1, IDS_MAX))))
+        os.environ.update(CAIRN_PROFILE=str(profile), CAIRN_JEPSEN_USER="service", CAIRN_JEPSEN_PASSWORD=password)
+        for node in self.nodes:
+            wait_until("%s refuses anonymous clients" % node.name, node.refuses_anonymous, 60, 0.2, fail=RuntimeError)
 
     def join(self):
         """One more node joins. It gets replicas of new topics, and of nodes that leave."""

@@ -20,7 +20,7 @@ from schedule import Schedule
 from waiting import wait_until
 from workload import GROUPS
 
-from client import Client, ClientError
+from client import Client, ClientError, number_of
 
 MIRROR = "source"
 LIMIT_S = 120
@@ -310,9 +310,9 @@ class Standby:
         command = ("consume", *topics, "--format", r"%T %p %o %t %v\n", *options)
         records = {key: {} for key in keys}
         for line in retry("all records are read", lambda: cairn(cluster, *command)).splitlines():
-            topic, *numbers = line.split()
-            partition, offset, timestamp, value = map(int, numbers)
-            records[self.keys.key(topic, partition)][offset] = value, timestamp
+            topic, *numbers, value = line.split()
+            partition, offset, timestamp = map(int, numbers)
+            records[self.keys.key(topic, partition)][offset] = number_of(value), timestamp
         return records
 
     def _with_client(self, what, cluster, kind, action, group=None):

@@ -6,7 +6,7 @@ import threading
 import time
 
 from checkers.cleanup import record_key
-from client import Client, ClientError
+from client import Client, ClientError, with_text
 from cluster import CLIENT
 from history import Keyword
 from waiting import Deadline
@@ -30,8 +30,8 @@ PROBE_S = 0.2        # between two writes of the probe
 LAG_SHARE = 0.03     # of the steps begin a time without polls, in topics whose records are deleted
 LAG_S = 16           # at most
 BULK_RECORDS_PER_S = 20000  # on average; each needs about 1 kB of the runner's memory
-RETAINED_BYTES = 4000
-RECORD_BYTES_MAX = 100  # alone in a batch; a transaction's marker is smaller
+RETAINED_BYTES = 12000
+RECORD_BYTES_MAX = 300  # alone in a batch; a transaction's marker is smaller
 RETAINED_MS = 8000
 
 # partitions: of a topic. records: of one send. members: which share of the clients is in a consumer group.
@@ -65,6 +65,7 @@ class Keys:
         self.options = ["--config=%s=%s" % item for item in profile.get("configs", {}).items()]
         self.record_keys = profile.get("cleanup", {}).get("keys")
         self.writes_per_key = profile.get("writes_per_key", WRITES_PER_KEY)
+        self.is_bulk = "bulk" in profile
         self.values = itertools.count(1)
         self.written = 0
         self.topics = 0
@@ -88,7 +89,8 @@ class Keys:
 
     def record(self, key, value):
         """What a client needs to send it."""
-        return *self.place(key), "%d:%d" % (record_key(value, self.record_keys), value) if self.record_keys else value
+        text = value if self.is_bulk else with_text(value)
+        return *self.place(key), "%d:%s" % (record_key(value, self.record_keys), text) if self.record_keys else text
 
     def key(self, topic, partition):
         return int(topic[1:]) * self.partitions + partition

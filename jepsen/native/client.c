@@ -363,15 +363,19 @@ static void obey(char *line)
 static int open_all(const char *bootstrap, const char *group, struct cairn_error *error)
 {
     struct cairn_options *options = cairn_options_new();
-    struct cairn_options *tls = cairn_options_new();
+    struct cairn_options *login = cairn_options_new();
 
     if (getenv("CAIRN_JEPSEN_TLS_CA_FILE") != NULL) {
-        cairn_options_set(tls, "tls_ca_file", getenv("CAIRN_JEPSEN_TLS_CA_FILE"));
-        cairn_options_set(tls, "tls_cert_file", getenv("CAIRN_JEPSEN_TLS_CERT_FILE"));
-        cairn_options_set(tls, "tls_key_file", getenv("CAIRN_JEPSEN_TLS_KEY_FILE"));
+        cairn_options_set(login, "tls_ca_file", getenv("CAIRN_JEPSEN_TLS_CA_FILE"));
+        cairn_options_set(login, "tls_cert_file", getenv("CAIRN_JEPSEN_TLS_CERT_FILE"));
+        cairn_options_set(login, "tls_key_file", getenv("CAIRN_JEPSEN_TLS_KEY_FILE"));
     }
-    int rv = cairn_client_open(bootstrap, tls, &client, error);
-    cairn_options_free(tls);
+    if (getenv("CAIRN_JEPSEN_USER") != NULL) {
+        cairn_options_set(login, "user", getenv("CAIRN_JEPSEN_USER"));
+        cairn_options_set(login, "password", getenv("CAIRN_JEPSEN_PASSWORD"));
+    }
+    int rv = cairn_client_open(bootstrap, login, &client, error);
+    cairn_options_free(login);
     if (rv == 0) {
         rv = open_producer(NULL, DELIVERY_TIMEOUT_MS, error);
     }

@@ -20,6 +20,9 @@ if "CAIRN_JEPSEN_TLS_CA_FILE" in os.environ:
     COMMON.update({"security.protocol": "SSL", "ssl.ca.location": os.environ["CAIRN_JEPSEN_TLS_CA_FILE"],
                    "ssl.certificate.location": os.environ["CAIRN_JEPSEN_TLS_CERT_FILE"],
                    "ssl.key.location": os.environ["CAIRN_JEPSEN_TLS_KEY_FILE"]})
+if "CAIRN_JEPSEN_USER" in os.environ:
+    COMMON.update({"security.protocol": "SASL_PLAINTEXT", "sasl.mechanism": "SCRAM-SHA-256",
+                   "sasl.username": os.environ["CAIRN_JEPSEN_USER"], "sasl.password": os.environ["CAIRN_JEPSEN_PASSWORD"]})
 
 
 def places(words):

@@ -137,6 +137,8 @@ def run(args: argparse.Namespace, folder, seed: int) -> bool:
     work = Run(args, cluster, seed)
     try:
         cluster.start()
+        if args.workload != "heal":
+            work.cairn.log_in()
         work.perform()
     finally:
         cluster.close()

@@ -1,5 +1,7 @@
 """Lets the helpers of tests/ run the cairn command on a cluster under faults."""
 
+import os
+
 from cluster import CLIENT, KAFKA, Cluster
 from waiting import wait_until
 
@@ -15,6 +17,10 @@ class Command(Cairn):
     def __init__(self, cluster: Cluster) -> None:
         self.nodes, self.dir = cluster, cluster.folder.path
         super().__init__(self, cluster.cairn, timeout="15s")
+
+    def log_in(self) -> None:
+        self.nodes.require_logins()
+        self.environment["CAIRN_PROFILE"] = os.environ["CAIRN_PROFILE"]
 
     def next_bootstrap(self) -> str:
         return self.nodes.bootstrap(CLIENT)

@@ -2,6 +2,7 @@
 
 import contextlib
 import itertools
+import os
 import random
 import signal
 import subprocess
@@ -74,7 +75,8 @@ class Service:
             self.read_ledger()
 
     def start_copy(self) -> None:
-        command = [self.program, self.cluster.bootstrap(CLIENT), "", "", "concurrency", str(CONCURRENCY)]
+        login = [os.environ.get(name, "") for name in ("CAIRN_JEPSEN_USER", "CAIRN_JEPSEN_PASSWORD")]
+        command = [self.program, self.cluster.bootstrap(CLIENT), *login, "concurrency", str(CONCURRENCY)]
         with self.ledger.open("a") as ledger, self.ledger.with_name("clients.log").open("a") as log:
             self.copies.append(subprocess.Popen(command, stdout=ledger, stderr=log, cwd=self.ledger.parent))
 

@@ -16,6 +16,7 @@ import org.apache.kafka.clients.producer.KafkaProducer;
 import org.apache.kafka.clients.producer.ProducerRecord;
 import org.apache.kafka.common.KafkaException;
 import org.apache.kafka.common.errors.TimeoutException;
+import org.apache.kafka.common.security.scram.ScramLoginModule;
 import org.apache.kafka.common.serialization.StringDeserializer;
 import org.apache.kafka.common.serialization.StringSerializer;
 
@@ -33,6 +34,12 @@ public class Clients extends Thread {
         this.topics = List.of(topics.split(","));
         config.put("bootstrap.servers", servers);
         config.put("client.id", name);
+        if (System.getenv("CAIRN_JEPSEN_USER") != null) {
+            config.put("security.protocol", "SASL_PLAINTEXT");
+            config.put("sasl.mechanism", "SCRAM-SHA-256");
+            config.put("sasl.jaas.config", "%s required username=\"%s\" password=\"%s\";".formatted(
+                ScramLoginModule.class.getName(), System.getenv("CAIRN_JEPSEN_USER"), System.getenv("CAIRN_JEPSEN_PASSWORD")));
+        }
     }
 
     private void say(String text) {

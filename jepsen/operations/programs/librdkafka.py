@@ -26,6 +26,9 @@ class Client(threading.Thread):
         super().__init__(name=name, daemon=True)
         self.role, self.topics = role, topics.split(",")
         self.config = {"bootstrap.servers": servers, "client.id": name}
+        if user := os.environ.get("CAIRN_JEPSEN_USER"):
+            self.config |= {"security.protocol": "SASL_PLAINTEXT", "sasl.mechanism": "SCRAM-SHA-256"}
+            self.config |= {"sasl.username": user, "sasl.password": os.environ["CAIRN_JEPSEN_PASSWORD"]}
         self.commands: queue.Queue[list[str]] = queue.Queue()
 
     def say(self, *words: object) -> None:
