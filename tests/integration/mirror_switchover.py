@@ -7,7 +7,7 @@ import subprocess
 import threading
 from concurrent.futures import ThreadPoolExecutor
 
-from cairntest import Cairn, Cluster, check, native, say, wait_until
+from cairntest import Cairn, Cluster, check, free_ports, native, say, wait_until
 from mirror_reverse import (
     CONFIG,
     LIMIT_S,
@@ -153,13 +153,19 @@ def lost_and_forced_standby(east, west):
     wait_state(east, "west", "following")
 
 
+@contextlib.contextmanager
+def started(env, nodes):
+    """A mirror reads schemas from one HTTP port, which must be the same after a restart."""
+    with Cluster(f"{env.build_dir}/node/cairnd", nodes, config={"topic.default.replication": nodes}) as cluster:
+        for node, port in zip(cluster.nodes.values(), free_ports(nodes), strict=True):
+            node.config["http.listen"] = f"127.0.0.1:{port}"
+        cluster.start()
+        cluster.wait_formed(limit_s=LIMIT_S)
+        yield cluster
+
+
 def mirror_switchover(env, nodes=1):
-    config = CONFIG | {"topic.default.replication": nodes}
-    with (
-        Cluster.started(env.build_dir, nodes=nodes, config=config) as one,
-        Cluster.started(env.build_dir, nodes=nodes, config=config) as other,
-        ThreadPoolExecutor() as pool,
-    ):
+    with started(env, nodes) as one, started(env, nodes) as other, ThreadPoolExecutor() as pool:
         east, west = Cairn(one), Cairn(other)
         for topic in "orders -p 2", "due -p 1", "local -p 1", "once -p 1 --config once.by=key":
             east.until(f"topic create {topic} --if-missing")
