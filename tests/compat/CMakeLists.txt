@@ -31,5 +31,6 @@ set_tests_properties(compat_self_check PROPERTIES LABELS compat TIMEOUT 600 PROC
 add_test(NAME compat_lagging_upgrade COMMAND Python3::Interpreter -B ${CMAKE_CURRENT_SOURCE_DIR}/lagging_upgrade.py ${CMAKE_BINARY_DIR})
 add_test(NAME compat_upgrade_changes COMMAND Python3::Interpreter -B ${CMAKE_CURRENT_SOURCE_DIR}/upgrade_changes.py ${CMAKE_BINARY_DIR})
 add_test(NAME compat_full_upgrade COMMAND Python3::Interpreter -B ${CMAKE_CURRENT_SOURCE_DIR}/full_upgrade.py ${CMAKE_BINARY_DIR})
-set_tests_properties(compat_lagging_upgrade compat_upgrade_changes compat_full_upgrade
+add_test(NAME compat_rehearsal COMMAND Python3::Interpreter -B ${CMAKE_CURRENT_SOURCE_DIR}/rehearsal.py ${CMAKE_BINARY_DIR})
+set_tests_properties(compat_lagging_upgrade compat_upgrade_changes compat_full_upgrade compat_rehearsal
                      PROPERTIES LABELS "compat;full" TIMEOUT 3000 PROCESSORS 2)

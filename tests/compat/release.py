@@ -17,6 +17,7 @@ class Build:
         self.cairnd = str(self.folder / "node/cairnd")
         self.cairn = str(self.folder / "client/cairn")
         self.library = self.folder / "client/libcairn.so.0"
+        self.source = source
         self.headers = source / "client/include"
         self.is_release = source != ROOT
 

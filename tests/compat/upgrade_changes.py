@@ -142,7 +142,8 @@ def the_commands_keep_everything(old, new):
         profile.write_text(f"user = billing\npassword = {PASSWORD}\n")
         Cairn(cluster, new.cairn).run(f"produce plain --profile {profile}", stdin="record\n")
 
-        wait_until("everything is listed", lambda: equal("the list", listed(cairn), EXPECTED) or True, 60, 0.5)
+        wait_until("everything is listed", lambda: listed(cairn) == EXPECTED, 60, 0.5, fail=None)
+        equal("the list", listed(cairn), EXPECTED)
         text = cairn.run("cluster upgrade")
         say(text)
         check(all(name in text for names in EXPECTED.values() for name in names), "the text lacks a name")
