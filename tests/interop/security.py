@@ -81,7 +81,7 @@ def franz_go(cluster):
 
 def tools(cluster):
     def tool(name, line, *says):
-        main = {"acls": "org.apache.kafka.tools.AclCommand", "configs": "kafka.admin.ConfigCommand"}[name]
+        main = "org.apache.kafka.tools." + {"acls": "AclCommand", "configs": "ConfigCommand"}[name]
         out = run(cluster, jvm(cluster) + [main, "--bootstrap-server", cluster.kafka_bootstrap(), "--command-config",
                                           "alice.properties", *shlex.split(line)])
         check(all(text in out for text in says), "kafka-%s %s says: %s" % (name, line, out))
