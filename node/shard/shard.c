@@ -183,7 +183,8 @@ static void shard_turn(struct env_hook *hook)
     shard->turn_ns = 0;
 }
 
-/* Many groups share a small log, so each one cuts its own sooner. */
+/* Many groups share a small log, so each one cuts its own sooner. Deleted records stay until a cut, and in all groups
+ * together they can reach SNAPSHOT_TAIL such steps: a 16th of the log, which must fit into the tenth that copies leave. */
 static struct group_snapshot_limits snapshot_limits(const struct shards_params *params, const struct shard *shard)
 {
     struct group_snapshot_limits limits = params->snapshots;

@@ -18,7 +18,7 @@
 struct wal_group_info;
 
 #define SHARD_STILL_MS 400 /* a loop that answers nothing for this long stands still */
-#define SNAPSHOT_LOG_PARTS 512          /* a group takes a snapshot after this part of log.max.bytes, if that is small */
+#define SNAPSHOT_LOG_PARTS 1024         /* a group takes a snapshot after this part of log.max.bytes, if that is small */
 #define SNAPSHOT_LEAST_BYTES (64u << 10) /* ... but not after less than this */
 
 struct op_queue {
