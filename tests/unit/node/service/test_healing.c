@@ -368,7 +368,7 @@ static void the_passes_of_many_partitions_do_not_outrun_the_cleaner(void **state
 {
     unsigned turns = 0;
 
-    begin(3, 80);
+    begin(3, 86);
     set_topic_config("t", "segment.ms", "1000");
     set_topic_config("t", "cleanup.policy", "compact,delete");
     assert_false(door_until(&d, count_time_without_room, &turns, 30000));
