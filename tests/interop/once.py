@@ -245,7 +245,8 @@ def rot_block(node, number):
 
 def files(args):
     numbers = range(80000)
-    with RottingCluster(args.cairnd, config={"http.listen": "127.0.0.1:0", "retention.check.interval.ms": "500"}) as cluster:
+    config = {"http.listen": "127.0.0.1:0", "retention.check.interval.ms": "500", "log.max.bytes": "4G"}  # files of full size
+    with RottingCluster(args.cairnd, config=config) as cluster:
         shop = Shop(args, cluster)
         shop.run("topic create pay -p 1 -r 1 -c retention.ms=1" + ONCE)
         shop.run("partition move pay/0 --to 1 --wait")
