@@ -833,7 +833,7 @@ def too_large_to_copy(cairn):
 
 def space():
     config = CONFIG | UNCOMPRESSED | {"log.max.bytes": "128M", "log.reserve.bytes": "16M", "log.file.bytes": "8M"}
-    large_segments = {"log.max.bytes": "1024M", "log.reserve.bytes": "912M"}  # The same room, but segments of 32 MiB.
+    large_segments = {"log.max.bytes": "2048M", "log.reserve.bytes": "1936M"}  # The same room, but segments of 32 MiB.
     scenarios = {deleting_frees_an_extract: {}, erased_in_segments: {}, too_large_to_copy: large_segments}
     for scenario, sizes in scenarios.items():
         with Cluster.started(BUILD, nodes=1, config=config | sizes) as cluster:

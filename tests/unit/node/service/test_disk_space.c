@@ -265,7 +265,7 @@ static void the_successor_of_a_damaged_replica_is_not_in_sync(void **state)
 static void a_move_counts_the_room_for_compaction(void **state)
 {
     set_config("log.cleaner.min.compaction.lag.ms", "3600000");
-    create("t", LARGE, 72);
+    create("t", LARGE, 86);
     assert_int_equal(plan("t"), 0);
     set_topic_config("t", "cleanup.policy", "compact");
     door_run(&d, 1000);
