@@ -155,7 +155,7 @@ def lost_and_forced_standby(east, west):
 
 @contextlib.contextmanager
 def started(env, nodes):
-    """A mirror reads schemas from one HTTP port, which must be the same after a restart."""
+    """A mirror knows the source's HTTP ports, so they must be the same after a restart."""
     with Cluster(f"{env.build_dir}/node/cairnd", nodes, config={"topic.default.replication": nodes}) as cluster:
         for node, port in zip(cluster.nodes.values(), free_ports(nodes), strict=True):
             node.config["http.listen"] = f"127.0.0.1:{port}"

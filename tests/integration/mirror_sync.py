@@ -190,6 +190,36 @@ def forced_promotion_with_retries(env):
         target.run("mirror promote east --force", says="group charging may get retries and dead letters a second time")
 
 
+def mirror_registry_failover(env):
+    """Schemas arrive while the first node of the source is down, from the URLs that it names or from a given list."""
+    with Locksmith.of_new_cluster(env.build_dir, 3) as source, Locksmith.of_new_cluster(env.build_dir, 1) as target:
+        urls = [f"http://127.0.0.1:{source.http_port(node)}" for node in source.cluster.nodes.values()]
+        for side in source, target:
+            side.until("cluster upgrade", f"version {newest_version()}")
+
+        def registry():
+            return json.loads(target.run("mirror describe east --json"))["registry"].split(",")
+
+        def arrives(subject):
+            body = json.dumps({"schema": json.dumps({"type": "record", "name": subject, "fields": []})}).encode()
+            request = urllib.request.Request(
+                f"{urls[2]}/subjects/{subject}/versions", body, {"Content-Type": "application/json"}
+            )
+            wait_until("a registration", lambda: urllib.request.urlopen(request), LIMIT_S, 0.2).close()
+            wait_until(subject + " is copied", lambda: subject in call(target, "/subjects")[1], LIMIT_S, 0.2)
+
+        target.run(f"mirror create east --from {source.cluster.kafka_bootstrap()}")
+        same("the URLs", registry(), urls)
+        arrives("before")
+        source.cluster.nodes[1].kill()
+        arrives("after")
+        target.run(f"mirror alter east --registry '{urls[2]}/, {urls[0].replace('//', '//me:secret@')}'")
+        same("the given URLs", registry(), [urls[2], urls[0]])
+        target.run(f"mirror alter east --registry {urls[2]},{urls[0]}")
+        arrives("given")
+        same("the subjects", call(target, "/subjects")[1], ["after", "before", "given"])
+
+
 def mirror_sync(env):
     forced_promotion_with_retries(env)
     with Locksmith.of_new_cluster(env.build_dir, 1) as source, Locksmith.of_new_cluster(env.build_dir, 1) as target:
@@ -231,4 +261,4 @@ def mirror_sync(env):
         same("the next own id", register(target, "next", "Next"), own + 1)
 
 
-TESTS = {"mirror_sync": mirror_sync}
+TESTS = {"mirror_sync": mirror_sync, "mirror_registry_failover": mirror_registry_failover}

@@ -187,13 +187,26 @@ static int add_defaults(struct setup *s)
     return rv;
 }
 
+static bool share_a_url(const char *urls, const char *others)
+{
+    for (const char *a = urls; *a != '\0'; a += strcspn(a, ","), a += strspn(a, ",")) {
+        size_t length = strcspn(a, ",");
+        for (const char *b = others; *b != '\0'; b += strcspn(b, ","), b += strspn(b, ",")) {
+            if (strcspn(b, ",") == length && strncmp(a, b, length) == 0) {
+                return true;
+            }
+        }
+    }
+    return false;
+}
+
 /* The registry that the source has named takes the same login, so a new password must reach it too. */
 static int renew_registry_login(struct setup *s)
 {
     Cairn__Native__DescribeMirrorsResponse *all = NULL;
     int rv = mirrors_describe(s->cli, s->request->name, &all);
 
-    if (rv == EXIT_OK && strcmp(all->mirrors[0]->registry, s->seen->registry) == 0) {
+    if (rv == EXIT_OK && share_a_url(all->mirrors[0]->registry, s->seen->registry)) {
         rv = schemas_set_named_registry(&s->connection, s->seen, s->request);
     }
     message_free(all);

@@ -431,15 +431,14 @@ static bool set_secrets(const struct registry_source *registry, const char *cred
     return ok;
 }
 
-/* The URL goes into the metadata, so its user and password are taken out. */
-static bool split_url(const char *urls, char **url, char **credentials)
+/* The URL goes into the metadata, so its user and password are taken out. The first URL that has any gives them. */
+static bool print_url(FILE *out, const char *url, char **credentials)
 {
-    char *first = strndup(urls, strcspn(urls, ","));
     CURLU *parsed = curl_url();
     char *parts[3] = {NULL};
-    bool ok = first != NULL && parsed != NULL && curl_url_set(parsed, CURLUPART_URL, first, CURLU_GUESS_SCHEME) == 0;
+    bool ok = parsed != NULL && curl_url_set(parsed, CURLUPART_URL, url, CURLU_GUESS_SCHEME) == 0;
 
-    if (ok && curl_url_get(parsed, CURLUPART_USER, &parts[0], CURLU_URLDECODE) == 0) {
+    if (ok && *credentials == NULL && curl_url_get(parsed, CURLUPART_USER, &parts[0], CURLU_URLDECODE) == 0) {
         (void)curl_url_get(parsed, CURLUPART_PASSWORD, &parts[1], CURLU_URLDECODE);
         ok = asprintf(credentials, "%s:%s", parts[0], parts[1] != NULL ? parts[1] : "") >= 0;
     }
@@ -449,13 +448,27 @@ static bool split_url(const char *urls, char **url, char **credentials)
     for (size_t n = ok ? strlen(parts[2]) : 0; n > 0 && parts[2][n - 1] == '/'; n--) {
         parts[2][n - 1] = '\0';
     }
-    *url = ok ? strdup(parts[2]) : NULL;
+    ok = ok && fprintf(out, "%s%s", ftell(out) > 0 ? "," : "", parts[2]) > 0;
     for (size_t i = 0; i < sizeof parts / sizeof parts[0]; i++) {
         curl_free(parts[i]);
     }
     curl_url_cleanup(parsed);
-    free(first);
-    return *url != NULL;
+    return ok;
+}
+
+static bool split_urls(const char *list, char **urls, char **credentials)
+{
+    char *copy = strdup(list);
+    char *rest = NULL;
+    size_t size = 0;
+    FILE *out = copy != NULL ? open_memstream(urls, &size) : NULL;
+    bool ok = out != NULL;
+
+    for (char *url = ok ? strtok_r(copy, ", ", &rest) : NULL; ok && url != NULL; url = strtok_r(NULL, ", ", &rest)) {
+        ok = print_url(out, url, credentials);
+    }
+    free(copy);
+    return out != NULL && fclose(out) == 0 && ok && size > 0;
 }
 
 int schemas_set_registry(const struct registry_source *registry, Cairn__Native__ChangeMirrorRequest *request)
@@ -465,7 +478,7 @@ int schemas_set_registry(const struct registry_source *registry, Cairn__Native__
 
     request->registry = message_new(&cairn__native__mirror_registry__descriptor);
     ok = request->registry != NULL &&
-         (registry->url == NULL || split_url(registry->url, &request->registry->url, &in_url));
+         (registry->url == NULL || split_urls(registry->url, &request->registry->url, &in_url));
     if (ok && registry->ca_pem != NULL) {
         request->registry->ca_pem = strdup(registry->ca_pem);
         ok = request->registry->ca_pem != NULL;
@@ -488,14 +501,18 @@ static char *text_of(ProtobufCBinaryData bytes)
 }
 
 /* HTTP sends the password itself, which SCRAM does not. */
-static bool exposes_password(const char *url)
+static bool exposes_password(const char *urls)
 {
-    if (strncmp(url, "http://", strlen("http://")) != 0) {
-        return false;
+    for (const char *url = strstr(urls, "http://"); url != NULL; url = strstr(url + 1, "http://")) {
+        char address[URL_SIZE];
+        const char *host = url + strlen("http://");
+        (void)snprintf(address, sizeof address, "%.*s", (int)strcspn(host, ","), host);
+        bool is_number = address[0] == '[' || address[strspn(address, "0123456789.:")] == '\0';
+        if (!(is_number && address_is_local(address)) && strncmp(address, "localhost:", strlen("localhost:")) != 0) {
+            return true;
+        }
     }
-    const char *address = url + strlen("http://");
-    bool is_number = address[0] == '[' || address[strspn(address, "0123456789.:")] == '\0';
-    return !(is_number && address_is_local(address)) && strncmp(address, "localhost:", strlen("localhost:")) != 0;
+    return false;
 }
 
 int schemas_set_named_registry(const struct connection *connection, const Cairn__Native__CheckMirrorResponse *seen,

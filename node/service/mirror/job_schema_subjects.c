@@ -2,7 +2,6 @@
  * versions. */
 #include <stdio.h>
 #include <stdlib.h>
-#include <xxhash.h>
 
 #include "node/fsm/metadata/registry_ids.h"
 #include "node/service/mirror/job_schemas.h"
@@ -56,14 +55,13 @@ static void delete_copies(struct mirror_round *round, const char *key)
 static void compare_with_last_round(struct mirror_round *round)
 {
     struct schema_copy *c = round->state;
-    const Cairn__Native__MirrorRegistry *registry = round_mirror(round)->spec->registry;
     const char *key;
     json_t *value;
 
-    if (registry == NULL || round->job->failed || json_array_size(c->r->subjects) == 1) {
+    if (round_mirror(round)->spec->registry == NULL || round->job->failed || json_array_size(c->r->subjects) == 1) {
         return;
     }
-    uint64_t hash = XXH3_64bits(registry->url, strlen(registry->url));
+    uint64_t hash = source_registry_url_hash(c->r->registry);
     json_object_foreach (c->live_ids, key, value) {
         if (hash == c->registry_hash && json_object_get(c->r->live_ids, key) == NULL) {
             delete_copies(round, key);

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "node/fsm/cluster_features.h"
 #include "node/fsm/metadata/cluster_config.h"
 #include "node/service/mirror/mirror_admin.h"
 #include "node/service/mirror/mirror_secrets.h"
@@ -124,14 +125,29 @@ static int edit_lists(const Request *request, struct mirror_edit *e, char *text)
     return rv != 0 ? rv : check_config_keys(request->copied_configs, request->n_copied_configs, text);
 }
 
-static int edit_registry(const Request *request, struct mirror_edit *e, char *text)
+static bool are_http_urls(const char *urls)
 {
-    const char *url = request->registry->url;
-    bool is_http = strncmp(url, "http://", strlen("http://")) == 0 || strncmp(url, "https://", strlen("https://")) == 0;
+    for (const char *url = urls;
+         strncmp(url, "http://", strlen("http://")) == 0 || strncmp(url, "https://", strlen("https://")) == 0; url++) {
+        url = strchr(url, ',');
+        if (url == NULL) {
+            return true;
+        }
+    }
+    return false;
+}
 
-    if (url[0] != '\0' && (!is_http || strchr(url, '@') != NULL)) {
+static int edit_registry(const struct service *s, const Request *request, struct mirror_edit *e, char *text)
+{
+    char *url = request->registry->url;
+    char *comma = strchr(url, ',');
+
+    if (url[0] != '\0' && (strchr(url, '@') != NULL || !are_http_urls(url))) {
         snprintf(text, ERRMSG_SIZE, "a schema registry's URL begins with http:// or https://, and has no password");
         return ERR_INVALID;
+    }
+    if (comma != NULL && metadata_fsm_version(service_metadata(s)) < SAFE_DEFAULTS_VERSION) {
+        *comma = '\0'; /* nodes of 0.8.0 take one URL */
     }
     e->registry = *request->registry;
     e->registry.secrets_id = 0;
@@ -152,8 +168,7 @@ static int edit_sync(const Request *request, struct mirror_edit *e, char *text)
     spec->role_acls = request->has_role_acls ? request->role_acls : spec->role_acls;
     spec->sync_quotas = request->has_sync_quotas ? request->sync_quotas : spec->sync_quotas;
     spec->acls_copied = spec->acls_copied && !request->has_copy_acls;
-    int rv = edit_lists(request, e, text);
-    return rv != 0 || request->registry == NULL ? rv : edit_registry(request, e, text);
+    return edit_lists(request, e, text);
 }
 
 /* Only the command that drives a switchover may change what keeps the two clusters from both accepting writes. The
@@ -242,7 +257,10 @@ int mirror_edit(const struct service *s, const Request *request, struct mirror_e
     if (rv == 0) {
         rv = check_patterns(request->excluded_groups, request->n_excluded_groups, text);
     }
-    return rv != 0 ? rv : edit_sync(request, e, text);
+    if (rv == 0) {
+        rv = edit_sync(request, e, text);
+    }
+    return rv != 0 || request->registry == NULL ? rv : edit_registry(s, request, e, text);
 }
 
 /* ---- commands ---- */

@@ -68,6 +68,7 @@ struct mirror_job {
     struct mirror_notes notes; /* of the last round, or as round_show_notes() left them */
     uint64_t compared_ms;      /* when the last round began that has reached its end; 0: there was none */
     struct http_pacer pacer;   /* see source_registry.c */
+    uint32_t registry_replica; /* the same file */
 };
 
 /* The state of a round. What it points at is in its memory. */

@@ -4,7 +4,8 @@
 #include "node/service/mirror/source_check.h"
 #include "proto/kafka/kafka_error.h"
 
-#define RESOURCE_GROUP 32 /* Kafka's number */
+#define RESOURCE_GROUP 32   /* Kafka's number */
+#define REGISTRY_URLS_MAX 5 /* more nodes than a cluster can lose at once */
 
 static void next_broker(struct source_check *c)
 {
@@ -163,6 +164,32 @@ static void log_dirs_described(struct task *task, struct mirror_request *request
     source_check_send(c, &c->groups, KAFKA_API_LIST_GROUPS, &c->groups_body, groups_listed);
 }
 
+static void describe_log_dirs(struct source_check *c)
+{
+    kafka_describe_log_dirs_request_init(&c->body.log_dirs);
+    c->body.log_dirs.topics_count = -1; /* all */
+    source_check_send(c, &c->request, KAFKA_API_DESCRIBE_LOG_DIRS, &c->body.log_dirs, log_dirs_described);
+}
+
+static void registry_named(struct task *task, struct mirror_request *request)
+{
+    const struct kafka_describe_acls_response *m = request->response;
+    struct source_check *c = task->state;
+    char *known = c->response->registry != protobuf_c_empty_string ? c->response->registry : NULL;
+    char *urls;
+
+    if (request->error == 0 && m->registry_url.length > 0) {
+        if (asprintf(&urls, "%s%s%.*s", c->response->registry, known != NULL ? "," : "", (int)m->registry_url.length,
+                     m->registry_url.data) < 0) {
+            c->out_of_memory = true;
+        } else {
+            free(known);
+            c->response->registry = urls;
+        }
+    }
+    describe_log_dirs(c);
+}
+
 static void versions_listed(struct task *task, struct mirror_request *request)
 {
     struct source_check *c = task->state;
@@ -183,34 +210,12 @@ static void versions_listed(struct task *task, struct mirror_request *request)
              "user needs Read on the topics and ClusterAction on the cluster",
              request->broker);
     }
-    kafka_describe_log_dirs_request_init(&c->body.log_dirs);
-    c->body.log_dirs.topics_count = -1; /* all */
-    source_check_send(c, &c->request, KAFKA_API_DESCRIBE_LOG_DIRS, &c->body.log_dirs, log_dirs_described);
-}
-
-static void registry_named(struct task *task, struct mirror_request *request)
-{
-    const struct kafka_describe_acls_response *m = request->response;
-    struct source_check *c = task->state;
-
-    if (request->error == 0 && m->registry_url.length > 0) {
-        c->response->registry = strndup(m->registry_url.data, (size_t)m->registry_url.length);
-        c->out_of_memory |= c->response->registry == NULL;
+    if (c->response->source_is_cairn && c->broker < REGISTRY_URLS_MAX) {
+        c->body.security = mirror_security_request(false);
+        source_check_send(c, &c->request, KAFKA_API_DESCRIBE_ACLS, &c->body.security, registry_named);
+    } else {
+        describe_log_dirs(c);
     }
-    source_check_conclude(c);
-}
-
-/* Always the first broker's, so that a later check recognizes the URL. */
-static void find_registry(struct source_check *c)
-{
-    if (!c->response->source_is_cairn || source_of(c)->brokers_count == 0) {
-        source_check_conclude(c);
-        return;
-    }
-    c->broker = 0;
-    c->body.security = mirror_security_request(false);
-    c->request.request.version_min = 0; /* the probe has set it */
-    source_check_send(c, &c->request, KAFKA_API_DESCRIBE_ACLS, &c->body.security, registry_named);
 }
 
 static void topics_probed(struct task *task, struct mirror_request *request)
@@ -221,7 +226,7 @@ static void topics_probed(struct task *task, struct mirror_request *request)
         NOTE(c, MIRROR_WARNING, "topics_hidden", NULL,
              "The source's user may not describe all topics, so there may be matching topics that would not be copied");
     }
-    find_registry(c);
+    source_check_conclude(c);
 }
 
 void source_check_broker(struct source_check *c)
@@ -233,6 +238,6 @@ void source_check_broker(struct source_check *c)
         topic_probe_prepare(&c->body.probe, &c->request.request);
         source_check_send(c, &c->request, KAFKA_API_METADATA, &c->body.probe.body, topics_probed);
     } else {
-        find_registry(c);
+        source_check_conclude(c);
     }
 }

@@ -3,6 +3,7 @@
 #include <ctype.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <xxhash.h>
 
 #include "node/fsm/schema/registry.h"
 #include "node/service/mirror/mirror_secrets.h"
@@ -22,6 +23,7 @@ struct source_registry {
     const struct env_downloader *downloader;
     struct env_download download;
     struct task_op op;
+    uint32_t replica; /* which of the registry's URLs this round reads */
     char *url;
     char *path; /* the end of @url; it has SOURCE_REGISTRY_PATH_SIZE bytes, and room for a page's query */
     size_t path_length;
@@ -51,13 +53,17 @@ void source_registry_path(const char *before, const char *subject, const char *a
     (void)snprintf(out, SOURCE_REGISTRY_PATH_SIZE, "%s%s%s", before, escaped, after);
 }
 
-/* The registry has one rate limit for both jobs that read it, so they share a pacer. It outlasts their rounds. */
-static struct http_pacer *pacer_of(const struct source_registry *r)
+uint64_t source_registry_url_hash(const struct source_registry *r)
 {
-    const struct job *schemas = job_find(r->round->service, &mirror_schemas_job, r->round->job->key);
-    struct mirror_job *state = schemas != NULL ? schemas->instance->state : r->round->state;
+    return XXH3_64bits(r->url, (size_t)(r->path - r->url));
+}
 
-    return &state->pacer;
+/* Both jobs that read the registry share its rate limit and its failures. This state outlasts their rounds. */
+static struct mirror_job *shared_state(const struct mirror_round *round)
+{
+    const struct job *schemas = job_find(round->service, &mirror_schemas_job, round->job->key);
+
+    return schemas != NULL ? schemas->instance->state : round->state;
 }
 
 static void cancel_download(struct task_op *op)
@@ -70,7 +76,7 @@ static void cancel_download(struct task_op *op)
 static void send_when_due(struct task *task, void *data)
 {
     struct source_registry *r = data;
-    uint32_t wait_ms = http_pacer_wait_ms(pacer_of(r), r->url, env_now_ms(task->service->env));
+    uint32_t wait_ms = http_pacer_wait_ms(&shared_state(r->round)->pacer, r->url, env_now_ms(task->service->env));
 
     if (wait_ms > 0) {
         task_sleep(task, wait_ms, send_when_due, r);
@@ -115,8 +121,8 @@ static void downloaded(struct env_download *download, const char *body, size_t s
         return;
     }
     struct env *env = r->round->service->env;
-    if (http_pacer_responded(pacer_of(r), r->attempts, status, download->retry_after_ms, env_now_ms(env),
-                             env_random(env))) {
+    if (http_pacer_responded(&shared_state(r->round)->pacer, r->attempts, status, download->retry_after_ms,
+                             env_now_ms(env), env_random(env))) {
         send_when_due(r->round->task, r);
         return;
     }
@@ -136,6 +142,7 @@ static void downloaded(struct env_download *download, const char *body, size_t s
     round_fail(r->round, NULL, -1, "cannot read the source's schema registry: GET %.150s: %.200s", r->path,
                response != NULL ? LIST_PAGES_ERROR : error);
     if (status == 0 || http_is_throttled(status)) {
+        shared_state(r->round)->registry_replica = r->replica + 1;
         job_end_round(r->round->task);
     }
 }
@@ -205,6 +212,19 @@ static const char *const *copy_headers(struct task *task, const Cairn__Native__M
     return headers;
 }
 
+/* A round reads one replica, because another may be behind it. */
+static void choose_replica(struct source_registry *r, const char *urls)
+{
+    const char *url = urls;
+
+    for (uint32_t i = 0; i < shared_state(r->round)->registry_replica; i++) {
+        const char *comma = strchr(url, ',');
+        url = comma != NULL ? comma + 1 : urls;
+        r->replica = comma != NULL ? r->replica + 1 : 0;
+    }
+    r->path = mempcpy(r->url, url, strcspn(url, ","));
+}
+
 struct source_registry *source_registry_open(struct mirror_round *round)
 {
     static const Cairn__Native__MirrorSecrets none = CAIRN__NATIVE__MIRROR_SECRETS__INIT;
@@ -222,7 +242,8 @@ struct source_registry *source_registry_open(struct mirror_round *round)
         job_end_round(task);
         return NULL;
     }
-    *r = (struct source_registry){.round = round, .downloader = downloader, .url = url, .path = stpcpy(url, spec->url)};
+    *r = (struct source_registry){.round = round, .downloader = downloader, .url = url};
+    choose_replica(r, spec->url);
     r->download = (struct env_download){
         .url = url,
         .ca_pem = copy_setting(task, "", spec->ca_pem, strlen(spec->ca_pem)),

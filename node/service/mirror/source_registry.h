@@ -1,5 +1,6 @@
 /* Requests to the schema registry of a mirror's source, in a round of a job. They go one after the other over one
- * connection, and are paced and repeated as http_policy.h says.
+ * connection, and are paced and repeated as http_policy.h says. If the registry has several URLs and one does not
+ * respond, the next round takes the next one.
  *
  * Hub thread. */
 #ifndef CAIRN_SERVICE_MIRROR_SOURCE_REGISTRY_H
@@ -15,6 +16,7 @@ struct source_registry;
 
 /* It is closed with the round. NULL: the round has ended, with a note. */
 struct source_registry *source_registry_open(struct mirror_round *round);
+uint64_t source_registry_url_hash(const struct source_registry *r); /* of the URL that this round reads */
 /* An operation of the round: GET @before, the escaped @subject and @after. It replaces *@out, which the caller
  * releases, with the response: JSON's null after a 404, and NULL, with a note, after an error. Without any response,
  * or if the registry keeps throttling, the round ends. */
