@@ -34,6 +34,13 @@ def start(cluster, partitions):
     return Cairn(cluster)
 
 
+def fill(disk, leave_bytes):
+    """Raises OSError, and takes nothing, if the node prepares its next files at the same moment."""
+    with open(disk / "other", "wb") as file:
+        os.posix_fallocate(file.fileno(), 0, shutil.disk_usage(disk).free - leave_bytes)
+    return True
+
+
 def free_space_counts_once(cairnd):
     """log.max.bytes is more than the disk."""
     with Cluster(cairnd, nodes=1, shards=SHARDS, config={**SMALL_FILES, "log.max.bytes": "800M"}) as cluster:
@@ -52,7 +59,7 @@ def free_space_counts_once(cairnd):
 
             wait_until("the limits add up to the disk", lambda: 250 * MIB < limit_bytes() <= 400 * MIB, LIMIT_S, 0.1)
             check(not findings(cairn, "log_filling"), "a warning at half of the disk")
-            (disk / "other").write_bytes(bytes(shutil.disk_usage(disk).free - 25 * MIB))
+            wait_until("the disk is filled", lambda: fill(disk, 25 * MIB), LIMIT_S)
             (finding,) = wait_until("the warning", lambda: findings(cairn, "log_filling"), LIMIT_S, 0.1)
             check(finding["fix"].startswith("free up"), str(finding))
         finally:
