@@ -31,6 +31,7 @@ COMPUTING = {"unit", "sim", "lint", "fuzz"}  # the labels of tests that start no
 CLUSTERS_PER_CORE = 2
 DEFAULT_TIMEOUT = 600
 POLL_SECONDS = 2
+FAILURE_LINES = 30
 LOW_PRIORITY_SLOWDOWN = 10  # beside a busy process, one at nice 10 gets a tenth of the core
 # How a script gives its reason for skipping, and how cmocka names a skipped case.
 SKIP = re.compile(r"(?im)^(?:\[ *[\d.]+\] )?skipped: (.+)$|^\[  SKIPPED \] (\w+)$")
@@ -228,6 +229,15 @@ def print_costliest(folder, stages):
     print(f"{sum(cost[0] for cost in costs):8.1f} {sum(cost[1] for cost in costs):8.1f}  all tests\n")
 
 
+def print_failures(folder, stages):
+    """The whole output of a failed test is far above, and a service that runs the tests may keep only the end."""
+    for stage in stages:
+        for name, result in recorded(folder, stage).items():
+            log = Path(folder, stage, f"{name}.log")
+            if result["verdict"] == "failed" and log.exists():
+                print(f"--- the end of {log}", *log.read_text().splitlines()[-FAILURE_LINES:], "", sep="\n")
+
+
 def print_times(folder, stages):
     print(f"{'wall / CPU s':13}", *(f"{step:>13}" for step in STEPS))
     for stage in stages:
@@ -244,6 +254,7 @@ def summary(folder, source, *outcomes):
     stages = [outcome.split(":")[0] for outcome in outcomes]
     print_times(folder, stages)
     print_costliest(folder, stages)
+    print_failures(folder, stages)
     total, notes, older = collections.Counter(), [], 0
     for stage, status, seconds in (outcome.split(":") for outcome in outcomes):
         results = recorded(folder, stage)
