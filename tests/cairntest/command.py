@@ -6,10 +6,11 @@ import shlex
 import subprocess
 from pathlib import Path
 
-from .cluster import check
+from .cluster import check, say
 from .waiting import SCALE, TestFailure, wait_until
 
 LIMIT_S = 120
+ROLLING_RESTART = Path(__file__).resolve().parents[2] / "deploy/rolling-restart"
 
 
 class Cairn:
@@ -75,3 +76,17 @@ class Cairn:
         """Like run(), but repeats the command until its result is as expected."""
         errors = (TestFailure, OSError)
         return wait_until(f"cairn {line}", lambda: [self.run(line, status, says, stdin)], limit_s, 0.2, errors)[0]
+
+    def rolling_restart(self, *nodes):
+        """Runs `cairn-rolling-restart`, and yields each node when the script wants it restarted."""
+        path = f"{Path(self.program).parent}:{os.environ['PATH']}"
+        environment = self.environment | {"CAIRN_BOOTSTRAP": self.cluster.bootstrap(), "PATH": path}
+        command = [ROLLING_RESTART, *(f"{node.id}=echo restart {node.id}; read" for node in nodes)]
+        pipes = {"stdin": subprocess.PIPE, "stdout": subprocess.PIPE}
+        with subprocess.Popen(command, env=environment, text=True, **pipes) as script:
+            for line in script.stdout:
+                say(line.strip())
+                if line.startswith("restart "):
+                    yield self.cluster.nodes[int(line.split()[1])]
+                    print(file=script.stdin, flush=True)
+        check(script.returncode == 0, f"cairn-rolling-restart ended with {script.returncode}")

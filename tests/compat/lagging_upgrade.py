@@ -8,15 +8,15 @@ while a replica of a compacted topic lags. Here a throttle keeps each restarted 
 import json
 import os
 import signal
-import subprocess
 import sys
 import tarfile
+import time
 from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
 
 from cairntest import Cairn, Cluster, check, say, wait_until
-from release import ROOT, builds_to_upgrade
+from release import builds_to_upgrade
 
 PARTITIONS = 4
 RECORDS = 2000  # written while a node is down
@@ -45,6 +45,7 @@ class Upgrade:
         self.cairn.run(f"config alter {THROTTLE}=1")
         check(node.term() == 0, f"node {node.id} did not stop in order")
         self.write()
+        time.sleep(1)  # A copy may send unthrottled what arrives while it runs, and ends 200 ms after its target.
         self.cluster.cairnd = build.cairnd
         node.start()
 
@@ -66,19 +67,10 @@ class Upgrade:
         check(codes & {"at_risk", "under_replicated"}, f"no replica lags: {codes}")
 
     def roll(self, numbers, build):
-        path = f"{Path(self.cairn.program).parent}:{os.environ['PATH']}"
-        environment = self.cairn.environment | {"CAIRN_BOOTSTRAP": self.cluster.bootstrap(), "PATH": path}
-        command = [ROOT / "deploy/rolling-restart", *(f"{n}=echo restart {n}; read" for n in numbers)]
-        pipes = {"stdin": subprocess.PIPE, "stdout": subprocess.PIPE}
-        with subprocess.Popen(command, env=environment, text=True, **pipes) as script:
-            for line in script.stdout:
-                say(line.strip())
-                if line.startswith("restart "):
-                    self.restart_behind(self.cluster.nodes[int(line.split()[1])], build)
-                    self.await_prediction()
-                    self.cairn.run(f"config alter {THROTTLE}={1 << 30}")
-                    print(file=script.stdin, flush=True)
-        check(script.returncode == 0, f"cairn-rolling-restart ended with {script.returncode}")
+        for node in self.cairn.rolling_restart(*(self.cluster.nodes[number] for number in numbers)):
+            self.restart_behind(node, build)
+            self.await_prediction()
+            self.cairn.run(f"config alter {THROTTLE}={1 << 30}")
 
 
 def old_nodes_crash(old, new):

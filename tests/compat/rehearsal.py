@@ -24,7 +24,7 @@ from cairntest import Cairn, Cluster, check, say, wait_until
 from full_upgrade import CONFIG, Payments, packs, shard
 from history import Recorder
 from operations.clients import AVRO_PREFIX, Clients, install
-from release import ROOT, builds_to_upgrade
+from release import builds_to_upgrade
 
 PASSWORD = "correct-horse"
 LIMIT_S = 300
@@ -70,17 +70,9 @@ class Site:
     def restart(self, node, build):
         node.cluster.cairnd = build.cairnd
         node.run(0, "--check-config")
-        path = f"{Path(self.cairn.program).parent}:{os.environ['PATH']}"
-        environment = self.cairn.environment | {"CAIRN_BOOTSTRAP": self.cluster.bootstrap(), "PATH": path}
-        command = [ROOT / "deploy/rolling-restart", f"{node.id}=echo restart; read"]
-        pipes = {"stdin": subprocess.PIPE, "stdout": subprocess.PIPE}
-        with subprocess.Popen(command, env=environment, text=True, **pipes) as script:
-            for line in script.stdout:
-                if line == "restart\n":
-                    check(node.term(60) == 0, f"node {node.id} did not stop in order")
-                    node.start()
-                    print(file=script.stdin, flush=True)
-        check(script.returncode == 0, f"cairn-rolling-restart of node {node.id} ended with {script.returncode}")
+        for _ in self.cairn.rolling_restart(node):
+            check(node.term(60) == 0, f"node {node.id} did not stop in order")
+            node.start()
         self.cluster.check_running()
 
     def records(self, topic, *options):

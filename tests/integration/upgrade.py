@@ -14,8 +14,8 @@ sys.path.insert(0, os.path.dirname(os.path.abspath(__file__)))
 
 from cluster import Cluster, TestFailure, check, newest_version, say, wait_until  # noqa: E402
 from members import Keeper, ends  # noqa: E402
+from cairntest import Cairn  # noqa: E402
 
-ROLLING_RESTART = os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "..", "deploy", "rolling-restart")
 NEWEST_VERSION = newest_version()
 RECORDS = 2000  # acknowledged between two restarts
 
@@ -39,17 +39,11 @@ def restart(o, node, cairnd):
 
 def rolling_restart(o, node, cairnd):
     """Restarts the node with cairn-rolling-restart."""
-    env = dict(os.environ, CAIRN_BOOTSTRAP=o.cluster.bootstrap(), PATH=os.path.dirname(o.program) + ":" + os.environ["PATH"])
-    with subprocess.Popen([ROLLING_RESTART, "%d=echo restart; read" % node.id], env=env, text=True, stdin=subprocess.PIPE,
-                          stdout=subprocess.PIPE) as script:
-        for line in script.stdout:
-            if line == "restart\n":
-                o.cluster.cairnd = cairnd
-                check(node.term() == 0, "node %d did not stop cleanly" % node.id)
-                o.load.wait_more(RECORDS // 2)
-                node.start()
-                print(file=script.stdin, flush=True)
-    check(script.returncode == 0, "cairn-rolling-restart of node %d ended with %d" % (node.id, script.returncode))
+    for _ in Cairn(o.cluster, o.program).rolling_restart(node):
+        o.cluster.cairnd = cairnd
+        check(node.term() == 0, "node %d did not stop cleanly" % node.id)
+        o.load.wait_more(RECORDS // 2)
+        node.start()
     o.cluster.wait_formed()
     o.load.wait_more(RECORDS // 2)
 
