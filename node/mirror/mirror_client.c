@@ -65,6 +65,16 @@ void client_learn_brokers(struct mirror_client *c, const struct kafka_metadata_r
     c->n_endpoints = n;
 }
 
+const char *mirror_client_address(const struct mirror_client *client, int32_t broker)
+{
+    for (uint32_t i = client->n_bootstrap; i < client->n_endpoints; i++) {
+        if (client->endpoints[i].broker == broker) {
+            return client->endpoints[i].address;
+        }
+    }
+    return NULL;
+}
+
 void client_note_outcome(struct mirror_client *c, const char *address, bool ready)
 {
     for (uint32_t i = 0; i < c->n_endpoints; i++) {
@@ -181,11 +191,10 @@ static void route(struct mirror_request *r)
         enqueue(r, any_address(c, r->lane));
         return;
     }
-    for (uint32_t i = c->n_bootstrap; i < c->n_endpoints; i++) {
-        if (c->endpoints[i].broker == r->broker) {
-            enqueue(r, c->endpoints[i].address);
-            return;
-        }
+    const char *address = mirror_client_address(c, r->broker);
+    if (address != NULL) {
+        enqueue(r, address);
+        return;
     }
     snprintf(broker, sizeof broker, "broker %d", (int)r->broker);
     client_finish(r, ERR_NOT_FOUND, broker, "the source does not list it among its live brokers");

@@ -102,6 +102,8 @@ int mirror_client_new(struct env *env, struct buf_pool *pool, const struct tls_l
 void mirror_client_close(struct mirror_client *client);
 /* The same if the loop runs no more callbacks (a crash in the simulator). */
 void mirror_client_abandon(struct mirror_client *client);
+/* What @broker has advertised, until the next Metadata response. NULL: the last one did not list it. */
+const char *mirror_client_address(const struct mirror_client *client, int32_t broker);
 
 /* Brokers are known from the Metadata responses that the client has seen. Each new connection asks for one. */
 void mirror_send(struct mirror_client *client, struct mirror_request *request);

@@ -9,7 +9,7 @@ import threading
 import urllib.error
 import urllib.request
 
-from cairntest import stored
+from cairntest import Cairn, stored
 from cluster import check, newest_version, wait_until
 from locksmith import Locksmith
 from mirrors import DIRECT, LIMIT_S, same
@@ -190,8 +190,8 @@ def forced_promotion_with_retries(env):
         target.run("mirror promote east --force", says="group charging may get retries and dead letters a second time")
 
 
-def mirror_registry_failover(env):
-    """Schemas arrive while the first node of the source is down, from the URLs that it names or from a given list."""
+def mirror_source_failover(env):
+    """The mirror was given one node of its source. Without that node, it still starts, copies and is promoted."""
     with Locksmith.of_new_cluster(env.build_dir, 3) as source, Locksmith.of_new_cluster(env.build_dir, 1) as target:
         urls = [f"http://127.0.0.1:{source.http_port(node)}" for node in source.cluster.nodes.values()]
         for side in source, target:
@@ -208,16 +208,22 @@ def mirror_registry_failover(env):
             wait_until("a registration", lambda: urllib.request.urlopen(request), LIMIT_S, 0.2).close()
             wait_until(subject + " is copied", lambda: subject in call(target, "/subjects")[1], LIMIT_S, 0.2)
 
-        target.run(f"mirror create east --from {source.cluster.kafka_bootstrap()}")
+        source.run("topic create orders --partitions 1")
+        target.run(f"mirror create east --from {source.cluster.kafka_bootstrap().partition(',')[0]}")
         same("the URLs", registry(), urls)
         arrives("before")
         source.cluster.nodes[1].kill()
         arrives("after")
+        target.cluster.nodes[1].kill()
+        target.cluster.nodes[1].start()
+        Cairn(source.cluster).until("produce orders", stdin="late\n")
+        target.until("consume orders", "late")
         target.run(f"mirror alter east --registry '{urls[2]}/, {urls[0].replace('//', '//me:secret@')}'")
         same("the given URLs", registry(), [urls[2], urls[0]])
         target.run(f"mirror alter east --registry {urls[2]},{urls[0]}")
         arrives("given")
         same("the subjects", call(target, "/subjects")[1], ["after", "before", "given"])
+        target.run("mirror promote east --wait 120s", says="Promoted")
 
 
 def mirror_sync(env):
@@ -261,4 +267,4 @@ def mirror_sync(env):
         same("the next own id", register(target, "next", "Next"), own + 1)
 
 
-TESTS = {"mirror_sync": mirror_sync, "mirror_registry_failover": mirror_registry_failover}
+TESTS = {"mirror_sync": mirror_sync, "mirror_source_failover": mirror_source_failover}

@@ -221,6 +221,9 @@ static int change(struct setup *s, bool creates)
     if (r->source != NULL || r->n_topics > 0) { /* the other settings can be changed while the source is down */
         rv = setup_look_at_source(s);
     }
+    if (rv == EXIT_OK && r->source != NULL) {
+        rv = connection_add_brokers(&s->connection, s->seen);
+    }
     if (rv == EXIT_OK && creates) {
         r->source_cluster = strdup(s->seen->source_cluster);
         rv = r->source_cluster != NULL ? EXIT_OK : EXIT_FAILED;

@@ -8,10 +8,12 @@
 
 #include "client/cli/mirror/connection_reader.h"
 #include "client/cli/mirror/keystore.h"
+#include "client/cli/mirror/mirrors.h"
 #include "proto/auth/oauth_client.h"
 #include "proto/native/merge.h"
 
 #define ADDRESSES_MAX 32
+#define ADDRESSES_ENOUGH 5
 #define KEY_SIZE 96
 
 bool reader_refuse(const struct reader *r, const char *format, ...)
@@ -369,6 +371,28 @@ int connection_read(const struct command *command, const struct connection_args 
     ok = ok && (args->file == NULL || read_file(&r));
     properties_close(&r.properties);
     return ok ? EXIT_OK : EXIT_USAGE;
+}
+
+int connection_add_brokers(const struct connection *c, const Cairn__Native__CheckMirrorResponse *seen)
+{
+    Cairn__Native__MirrorSource *source = c->source;
+
+    for (size_t i = 0; seen->brokers > 1 && i < seen->n_addresses && source->n_bootstrap < ADDRESSES_ENOUGH; i++) {
+        bool is_known = false;
+        for (size_t k = 0; k < source->n_bootstrap; k++) {
+            is_known |= strcmp(source->bootstrap[k], seen->addresses[i]) == 0;
+        }
+        if (is_known) {
+            continue;
+        }
+        char **all = (char **)reallocarray((void *)source->bootstrap, source->n_bootstrap + 1, sizeof *all);
+        source->bootstrap = all != NULL ? all : source->bootstrap;
+        if (all == NULL || (all[source->n_bootstrap] = strdup(seen->addresses[i])) == NULL) {
+            return mirrors_fail("out of memory");
+        }
+        source->n_bootstrap++;
+    }
+    return EXIT_OK;
 }
 
 void connection_close(struct connection *c)

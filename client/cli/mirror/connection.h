@@ -4,7 +4,7 @@
 #define CAIRN_CLI_MIRROR_CONNECTION_H
 
 #include "client/cli/cli.h"
-#include "proto/native/mirror.pb-c.h"
+#include "proto/native/mirror_calls.pb-c.h"
 
 struct registry_source {
     char *url;         /* NULL: no registry is named */
@@ -32,6 +32,9 @@ struct connection_args {
 /* Warns about keys that have no effect. Returns EXIT_OK, or the exit code after it has printed the error. Close @out in
  * both cases. */
 int connection_read(const struct command *command, const struct connection_args *args, struct connection *out);
+/* Adds the brokers that a check has @seen to a short list of addresses, so that the mirror can start without any one.
+ */
+int connection_add_brokers(const struct connection *c, const Cairn__Native__CheckMirrorResponse *seen);
 void connection_close(struct connection *c);
 
 #endif

@@ -213,6 +213,9 @@ static int create_mirror(struct reversal *r, const struct connection *connection
         rv = prerequisites_check_diverged(r);
     }
     if (rv == EXIT_OK) {
+        rv = connection_add_brokers(connection, seen);
+    }
+    if (rv == EXIT_OK) {
         rv = mirrors_change(r->cli, request, NULL);
     }
     message_free(seen);

@@ -79,7 +79,9 @@ static const struct meaning {
      "change the config at the source; or accept that other records are kept, and promote the topic with --force"},
     {"topic_refused", RETRIED, "remove the cause, or leave the topic out with \"cairn mirror alter --exclude\""},
     {"not_authorized", RETRIED, "correct the credentials or permissions that \"cairn mirror check\" names"},
-    {"source_unreachable", RETRIED, "restore the connection to the source; if it is lost, promote with --force"},
+    {"source_unreachable", RETRIED,
+     "restore the connection to the source, or name other brokers with \"cairn mirror alter --from\"; only if the "
+     "whole source is lost, promote with --force"},
     {"mirror_paused", RETRIED, "run \"cairn mirror resume\""},
     {"acls_not_copied", RETRIED,
      "correct it at the source, or stop copying ACLs with \"cairn mirror alter --no-acls\""},

@@ -4,8 +4,8 @@
 #include "node/service/mirror/source_check.h"
 #include "proto/kafka/kafka_error.h"
 
-#define RESOURCE_GROUP 32   /* Kafka's number */
-#define REGISTRY_URLS_MAX 5 /* more nodes than a cluster can lose at once */
+#define RESOURCE_GROUP 32 /* Kafka's number */
+#define NAMED_BROKERS 5   /* whose addresses a mirror keeps: more than a cluster can lose at once */
 
 static void next_broker(struct source_check *c)
 {
@@ -190,6 +190,21 @@ static void registry_named(struct task *task, struct mirror_request *request)
     describe_log_dirs(c);
 }
 
+static void add_address(struct source_check *c, const char *address)
+{
+    Cairn__Native__CheckMirrorResponse *r = c->response;
+
+    if (address == NULL || r->n_addresses == NAMED_BROKERS) {
+        return;
+    }
+    r->addresses = r->addresses != NULL ? r->addresses : (char **)calloc(NAMED_BROKERS, sizeof *r->addresses);
+    char *copy = r->addresses != NULL ? strdup(address) : NULL;
+    if (copy != NULL) {
+        r->addresses[r->n_addresses++] = copy;
+    }
+    c->out_of_memory |= copy == NULL;
+}
+
 static void versions_listed(struct task *task, struct mirror_request *request)
 {
     struct source_check *c = task->state;
@@ -210,7 +225,8 @@ static void versions_listed(struct task *task, struct mirror_request *request)
              "user needs Read on the topics and ClusterAction on the cluster",
              request->broker);
     }
-    if (c->response->source_is_cairn && c->broker < REGISTRY_URLS_MAX) {
+    add_address(c, mirror_client_address(c->client, request->broker));
+    if (c->response->source_is_cairn && c->broker < NAMED_BROKERS) {
         c->body.security = mirror_security_request(false);
         source_check_send(c, &c->request, KAFKA_API_DESCRIBE_ACLS, &c->body.security, registry_named);
     } else {
