@@ -35,7 +35,8 @@ def equal(what, found, wanted):
 
 def listed(cairn, line="cluster upgrade"):
     changes = cairn.json(line)["changes"]
-    return {c["code"]: sorted(c.get("topics", []) + c.get("groups", []) + c.get("users", [])) for c in changes}
+    kinds = "topics", "groups", "users", "mirrors"
+    return {c["code"]: sorted(name for kind in kinds for name in c.get(kind, [])) for c in changes}
 
 
 def upgrade(cluster, cairn, new):
@@ -99,6 +100,21 @@ def an_ordinary_cluster_gets_no_list(old, new):
         cairn.run(FINALIZE, says="erase.deadline.ms=0")
         check(cairn.json("erase describe")["next_round_ms"], "finalizing has not planned the rewrite")
         equal("the list after finalizing", listed(cairn), {})
+
+
+def a_standby_without_acls_is_listed(old, new):
+    config = {"topic.default.replication": 1}
+    with Cluster(old.cairnd, nodes=1, config=config) as source, Cluster(old.cairnd, nodes=1, config=config) as target:
+        source.start()
+        target.start()
+        primary, standby = Cairn(source, old.cairn), Cairn(target, new.cairn)
+        primary.until("topic create orders")
+        primary.run("acl allow app --read orders")
+        Cairn(target, old.cairn).until(f"mirror create bare --from {source.kafka_bootstrap()}")
+        upgrade(target, standby, new)
+        wait_until("the mirror is listed", lambda: listed(standby) == {"promotions_blocked": ["bare"]}, 60, 0.5)
+        standby.run("mirror alter bare --sync-acls")
+        wait_until("the list is empty", lambda: listed(standby) == {}, 60, 0.5)
 
 
 def fill(cluster, cairn):
@@ -168,6 +184,7 @@ def the_commands_keep_everything(old, new):
 def main():
     old, new = builds_to_upgrade(__doc__)
     an_ordinary_cluster_gets_no_list(old, new)
+    a_standby_without_acls_is_listed(old, new)
     the_commands_keep_everything(old, new)
 
 

@@ -112,11 +112,10 @@ int consume_prepare_group(struct consume *c, struct cairn_options *options)
         return cli_fail(&c->error);
     }
     if (!is_own && !c->args->move_offsets) {
-        fprintf(
-            stderr,
-            "cairn: another program uses group \"%s\", and would skip the records that this command prints. To only "
-            "look at them, add --peek. To take them from it, add --move-offsets\n",
-            escaped(c->args->group));
+        fprintf(stderr,
+                "cairn: another program or release has used group \"%s\", and would skip the records that this "
+                "command prints. To only look at them, add --peek. To take them from it, always add --move-offsets\n",
+                escaped(c->args->group));
         return EXIT_FAILED;
     }
     if (interval != NULL && units_setting("auto_commit_interval_ms", interval, plain)) {

@@ -1,6 +1,7 @@
 #include "client/cli/commands/upgrade_changes.h"
 
 #include "client/cli/apply/live.h"
+#include "client/cli/mirror/mirrors.h"
 #include "proto/native/erase.pb-c.h"
 
 #define RELEASE_CLUSTER_VERSION 15 /* of release 0.9.0 */
@@ -181,6 +182,31 @@ static void find_unlimited_deliveries(struct live *l, struct found *f)
     cairn_group_list_free(list);
 }
 
+static void find_blocked_mirrors(struct live *l, struct found *f)
+{
+    Cairn__Native__DescribeMirrorsResponse **answers = NULL;
+    struct cairn_error error;
+    size_t count = 0;
+
+    if (!answered(admin_describe_mirrors(l->cli->client, NULL, l->cli->timeout_ms, &answers, &count, &error), &error)) {
+        return;
+    }
+    for (size_t i = 0; i < count; i++) {
+        for (size_t k = 0; k < answers[i]->n_mirrors; k++) {
+            const MirrorReadiness *report = answers[i]->mirrors[k]->readiness;
+            for (size_t n = 0; report != NULL && n < report->n_notes; n++) {
+                const char *code = report->notes[n]->code;
+                if (report->notes[n]->blocks_promotion &&
+                    (text_is(code, "not_synced") || text_is(code, "less_protected"))) {
+                    add(&f->names, answers[i]->mirrors[k]->name);
+                }
+            }
+        }
+        message_free(answers[i]);
+    }
+    free((void *)answers);
+}
+
 static const struct change {
     const char *code;
     const char *subjects;  /* what its names are */
@@ -202,6 +228,9 @@ static const struct change {
      "A redriven dead letter will wait until no other record of its key is in progress. This cannot be switched off."},
     {"deliveries_unlimited", "groups", false, find_unlimited_deliveries,
      "Share groups without a delivery limit no longer drop a record after five deliveries."},
+    {"promotions_blocked", "mirrors", false, find_blocked_mirrors,
+     "A promotion now waits until the standby has the primary's ACLs, schemas and protection. Fix what "
+     "\"cairn mirror check\" reports, or promote with --force."},
 };
 
 static void print_change(const struct change *c, const struct found *f)
