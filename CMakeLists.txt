@@ -76,9 +76,9 @@ find_program(PROTOC_C protoc-c REQUIRED)
 
 if(NOT CAIRN_CLIENT_ONLY)
     enable_language(CXX)
-    if(NOT CAIRN_STATIC)
+    if(NOT CAIRN_STATIC AND NOT CAIRN_SANITIZE)
         # The programs must run where libstdc++ is older than the compiler. Their copy is hidden from libprotobuf and
-        # RE2, which keep the system's.
+        # RE2, which keep the system's. A sanitizer must replace operator new and delete for all of them alike.
         add_link_options("$<$<LINK_LANG_AND_ID:CXX,GNU>:-static-libstdc++;LINKER:--exclude-libs,libstdc++.a>")
     endif()
     # Below 0.18 libraft commits entries of earlier terms by counting replicas, which Raft 5.4.2 forbids:
