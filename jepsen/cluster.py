@@ -307,8 +307,12 @@ class Cluster:
             time.sleep(1)
 
     def packs(self):
-        """How many packs the local nodes have. With none, a run has not tested packing."""
+        """How many packs the local nodes have."""
         return sum(1 for _ in Path(self.folder.disks).rglob("pack-*.log"))
+
+    def packing_problems(self, seconds):
+        """A run of two minutes fills several log files, so it must have tested packing."""
+        return ["no log file was packed: give it a higher --rate"] if seconds >= 120 and not self.packs() else []
 
     def damaged_without_cause(self):
         """The nodes that have found a corrupt replica on a sound disk. They rebuild it, so clients may notice nothing."""

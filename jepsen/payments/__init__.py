@@ -140,6 +140,7 @@ def run(args: argparse.Namespace, folder, seed: int) -> bool:
         if args.workload != "heal":
             work.cairn.log_in()
         work.perform()
+        work.problems += cluster.packing_problems(args.seconds) if args.workload != "heal" else []
     finally:
         cluster.close()
     history = checkers.History(list(recorder.ops))
