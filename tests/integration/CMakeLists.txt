@@ -119,7 +119,7 @@ scenarios(slow trial every_right logins quotas report_then_enforce grow_and_shri
           safe_defaults rebalance stalled_moves throttled_table small_log keep_less many_commits full_log one_full_node
           two_full_nodes full_follower_retention deaf_readers mirror_switchover mirror_equal
           mirror_switchover_obstacles standby_permissions standby_pause standby_outage
-          standby_least_rights roles_in_copies mirror_source_failover)
+          standby_least_rights roles_in_copies mirror_source_failover mirror_added_brokers)
 scenarios("" ways_in loopback_follows_network image_leaves_test_mode)
 scenarios("" unreachable_listener check_probes_listeners expired_certificate missing_listener)
 scenarios(full no_descriptors incomplete_chain missing_token_keys)

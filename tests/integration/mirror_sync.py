@@ -9,7 +9,7 @@ import threading
 import urllib.error
 import urllib.request
 
-from cairntest import Cairn, stored
+from cairntest import Cairn, Cluster, stored
 from cluster import check, newest_version, wait_until
 from locksmith import Locksmith
 from mirrors import DIRECT, LIMIT_S, same
@@ -226,6 +226,27 @@ def mirror_source_failover(env):
         target.run("mirror promote east --wait 120s", says="Promoted")
 
 
+def mirror_added_brokers(env):
+    """Another machine can take the address of a broker, so a password without TLS goes only to given addresses."""
+    with Cluster.started(env.build_dir) as east, Cluster.started(env.build_dir, nodes=1) as west:
+        source, target = Cairn(east), Cairn(west)
+        for side in source, target:
+            side.until("cluster upgrade", says=f"version {newest_version()}")
+        source.until("user create copier --admin", stdin=PASSWORD)
+        source.run("config alter authentication=optional")
+        brokers = east.kafka_bootstrap().split(",")
+        for name, mechanism, wanted in ("plain", "PLAIN", brokers[:1]), ("scram", "SCRAM-SHA-512", brokers):
+            settings = pathlib.Path(west.dir, "source.properties")
+            settings.touch(0o600)
+            settings.write_text(
+                f"security.protocol=SASL_PLAINTEXT\nsasl.mechanism={mechanism}\n"
+                f"sasl.username=copier\nsasl.password={PASSWORD}\n"
+            )
+            options = f"--source-config {settings} --topics {name} --no-acls --no-registry"
+            target.until(f"mirror create {name} --from {brokers[0]} {options}")
+            same(f"the addresses with {mechanism}", target.json(f"mirror describe {name}")["source"], wanted)
+
+
 def mirror_sync(env):
     forced_promotion_with_retries(env)
     with Locksmith.of_new_cluster(env.build_dir, 1) as source, Locksmith.of_new_cluster(env.build_dir, 1) as target:
@@ -267,4 +288,8 @@ def mirror_sync(env):
         same("the next own id", register(target, "next", "Next"), own + 1)
 
 
-TESTS = {"mirror_sync": mirror_sync, "mirror_source_failover": mirror_source_failover}
+TESTS = {
+    "mirror_sync": mirror_sync,
+    "mirror_source_failover": mirror_source_failover,
+    "mirror_added_brokers": mirror_added_brokers,
+}

@@ -373,10 +373,21 @@ int connection_read(const struct command *command, const struct connection_args 
     return ok ? EXIT_OK : EXIT_USAGE;
 }
 
+/* Whether any machine that answers at an address gets the password or token. SCRAM sends neither. */
+static bool reveals_login(const Cairn__Native__MirrorSource *source)
+{
+    const char *mechanism = source->sasl_mechanism;
+
+    return !source->tls && mechanism[0] != '\0' && strncasecmp(mechanism, "SCRAM-", strlen("SCRAM-")) != 0;
+}
+
 int connection_add_brokers(const struct connection *c, const Cairn__Native__CheckMirrorResponse *seen)
 {
     Cairn__Native__MirrorSource *source = c->source;
 
+    if (reveals_login(source)) { /* a stored address outlasts its broker */
+        return EXIT_OK;
+    }
     for (size_t i = 0; seen->brokers > 1 && i < seen->n_addresses && source->n_bootstrap < ADDRESSES_ENOUGH; i++) {
         bool is_known = false;
         for (size_t k = 0; k < source->n_bootstrap; k++) {

@@ -33,7 +33,7 @@ struct connection_args {
  * both cases. */
 int connection_read(const struct command *command, const struct connection_args *args, struct connection *out);
 /* Adds the brokers that a check has @seen to a short list of addresses, so that the mirror can start without any one.
- */
+ * It adds none if the login would be sent there without TLS. */
 int connection_add_brokers(const struct connection *c, const Cairn__Native__CheckMirrorResponse *seen);
 void connection_close(struct connection *c);
 
