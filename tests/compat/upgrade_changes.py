@@ -115,6 +115,10 @@ def a_standby_without_acls_is_listed(old, new):
         wait_until("the mirror is listed", lambda: listed(standby) == {"promotions_blocked": ["bare"]}, 60, 0.5)
         standby.run("mirror alter bare --sync-acls")
         wait_until("the list is empty", lambda: listed(standby) == {}, 60, 0.5)
+        source.nodes[1].kill()
+        target.nodes[1].kill()
+        target.nodes[1].start()
+        standby.until("cluster upgrade", says='mirror "bare" has not been compared with its source yet')
 
 
 def fill(cluster, cairn):

@@ -2,6 +2,7 @@
 
 #include "client/cli/apply/live.h"
 #include "client/cli/mirror/mirrors.h"
+#include "proto/api/mirror_merge.h"
 #include "proto/native/erase.pb-c.h"
 
 #define RELEASE_CLUSTER_VERSION 15 /* of release 0.9.0 */
@@ -182,6 +183,22 @@ static void find_unlimited_deliveries(struct live *l, struct found *f)
     cairn_group_list_free(list);
 }
 
+static void add_if_blocked(struct found *f, const MirrorStatus *mirror)
+{
+    const MirrorReadiness *report = mirror->readiness;
+
+    if (report->age_ms < 0) {
+        cli_warnf(INCOMPLETE "mirror \"%s\" has not been compared with its source yet", mirror->name);
+    }
+    for (size_t i = 0; i < report->n_notes; i++) {
+        const char *code = report->notes[i]->code;
+
+        if (report->notes[i]->blocks_promotion && (text_is(code, "not_synced") || text_is(code, "less_protected"))) {
+            add(&f->names, mirror->name);
+        }
+    }
+}
+
 static void find_blocked_mirrors(struct live *l, struct found *f)
 {
     Cairn__Native__DescribeMirrorsResponse **answers = NULL;
@@ -191,17 +208,14 @@ static void find_blocked_mirrors(struct live *l, struct found *f)
     if (!answered(admin_describe_mirrors(l->cli->client, NULL, l->cli->timeout_ms, &answers, &count, &error), &error)) {
         return;
     }
-    for (size_t i = 0; i < count; i++) {
-        for (size_t k = 0; k < answers[i]->n_mirrors; k++) {
-            const MirrorReadiness *report = answers[i]->mirrors[k]->readiness;
-            for (size_t n = 0; report != NULL && n < report->n_notes; n++) {
-                const char *code = report->notes[n]->code;
-                if (report->notes[n]->blocks_promotion &&
-                    (text_is(code, "not_synced") || text_is(code, "less_protected"))) {
-                    add(&f->names, answers[i]->mirrors[k]->name);
-                }
-            }
+    const Cairn__Native__DescribeMirrorsResponse *all = mirror_merge(answers, count);
+    cli_warn(all == NULL ? INCOMPLETE "out of memory" : NULL);
+    for (size_t i = 0; all != NULL && i < all->n_mirrors; i++) {
+        if (all->mirrors[i]->readiness != NULL) { /* a promoted mirror has none */
+            add_if_blocked(f, all->mirrors[i]);
         }
+    }
+    for (size_t i = 0; i < count; i++) {
         message_free(answers[i]);
     }
     free((void *)answers);
@@ -230,7 +244,7 @@ static const struct change {
      "Share groups without a delivery limit no longer drop a record after five deliveries."},
     {"promotions_blocked", "mirrors", false, find_blocked_mirrors,
      "A promotion now waits until the standby has the primary's ACLs, schemas and protection. Fix what "
-     "\"cairn mirror check\" reports, or promote with --force."},
+     "\"cairn mirror check\" reports. A promotion with --force does not wait for uncopied records either."},
 };
 
 static void print_change(const struct change *c, const struct found *f)
