@@ -106,6 +106,7 @@ public class Load
         final AtomicReference<Exception> failure = new AtomicReference<>();
         final String topic;
         final byte[] value;
+        final SplittableRandom random = new SplittableRandom();
         int partitions;
         long sent;
 
@@ -115,7 +116,15 @@ public class Load
             this.topic = topic;
             this.value = new byte[size];
             this.partitions = producer.partitionsFor(topic).size();
-            new Random(1).nextBytes(value);
+            randomize();
+        }
+
+        /** A value that repeats would shrink to almost nothing in Cairn's log, and flatter its replays. */
+        void randomize()
+        {
+            for (var bytes = ByteBuffer.wrap(value); bytes.remaining() >= Long.BYTES;) {
+                bytes.putLong(random.nextLong());
+            }
         }
 
         /** Sends on a fixed schedule, however slow the answers are. Each value begins with the time when it was due. */
@@ -138,7 +147,9 @@ public class Load
 
         Future<RecordMetadata> send(Callback told)
         {
-            return producer.send(new ProducerRecord<>(topic, (int)(sent++ % partitions), null, value), told);
+            var result = producer.send(new ProducerRecord<>(topic, (int)(sent++ % partitions), null, value), told);
+            randomize(); // the producer has copied it
+            return result;
         }
 
         Future<RecordMetadata> send()
@@ -389,6 +400,7 @@ public class Load
             Writer w = writers.get((int)(sent++ % producers));
             byte[] key = ("customer-" + random.nextInt(1_000_000)).getBytes();
             w.producer.send(new ProducerRecord<>(topic, key, w.value), (where, e) -> w.failure.compareAndSet(null, e));
+            w.randomize();
         }
         for (Writer writer : writers) {
             writer.flush();
