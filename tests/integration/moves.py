@@ -66,14 +66,8 @@ def rolling_restart(env):
             cluster.nodes[number].term()
             cluster.nodes[number].start()
             say("node %d is back" % number)
-        steps = ["%d=echo restart %d; read" % (number, number) for number in (1, 2)]
-        with subprocess.Popen([DEPLOY + "rolling-restart", *steps], env=environment, text=True, stdin=subprocess.PIPE,
-                              stdout=subprocess.PIPE) as script:
-            for line in script.stdout:
-                if line.startswith("restart"):
-                    restart(int(line.split()[1]))
-                    print(file=script.stdin, flush=True)
-        check(script.returncode == 0, "deploy/rolling-restart ends with %d" % script.returncode)
+        for node in Cairn(cluster).rolling_restart(cluster.nodes[1], cluster.nodes[2]):
+            restart(node.id)
         environment["CAIRND_NODE_ID"] = "3"
         subprocess.run([DEPLOY + "node-hook", "stopping"], env=environment, check=True)
         restart(3)
