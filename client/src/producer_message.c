@@ -11,9 +11,8 @@
 #define HEADERS_ON_STACK 16
 
 /* The owner of this thread's records (outcomes.h), for all producers. Unlike a thread's id, it is never used again.
- * It stays OWNER_ANY in a thread that has not sent, and in a background thread, which cannot flush. The model saves
- * each send a function call. */
-static _Thread_local uint64_t thread_owner __attribute__((tls_model("initial-exec")));
+ * It stays OWNER_ANY in a thread that has not sent, and in a background thread, which cannot flush. */
+static _Thread_local uint64_t thread_owner;
 static _Atomic uint64_t thread_owner_last;
 
 uint64_t producer_thread_owner(void)

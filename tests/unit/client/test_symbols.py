@@ -1,9 +1,10 @@
 #!/usr/bin/env python3
-"""libcairn exports exactly the functions of its headers, and released version nodes stay as they are.
+"""libcairn can be loaded with dlopen, exports exactly the functions of its headers, and keeps released version nodes.
 
 test_symbols.py LIBRARY INCLUDE_DIR
 """
 
+import ctypes
 import hashlib
 import pathlib
 import re
@@ -19,6 +20,7 @@ RELEASED = {
 
 
 def problems(library, include_dir):
+    ctypes.CDLL(library)  # fails if any thread-local variable has the model "initial-exec"
     listing = subprocess.check_output(["nm", "--dynamic", "--defined-only", library], text=True)
     node_of = dict(re.findall(r" [^A] (\w+)(?:@@(\S+))?$", listing, re.M))
     headers = "".join(path.read_text() for path in pathlib.Path(include_dir).rglob("*.h"))
