@@ -66,6 +66,7 @@ class Disk:
     def empty(self):
         if os.path.exists(self.filler):
             os.unlink(self.filler)
+            subprocess.run(["sync", self.path], check=True)  # or a power loss brings the file back
 
     def flip_bit(self, rng):
         """Flips a bit in the older half of a log file or pack. Not in the newest writes: damage there cannot be told from
