@@ -337,7 +337,6 @@ static void *start(struct env *env, struct workload *w)
                                     .all = w->stream_threads,
                                     .index = i};
         channels_open(&s->teller);
-        s->teller.channels[FOR_OFFSETS].never_late = true; /* see heartbeat_done() */
         client_tick_start(&s->teller.tick, env, TICK_MS, tick, s);
     }
     return w->stream_threads;

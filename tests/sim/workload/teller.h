@@ -19,7 +19,6 @@ typedef void (*channel_answer_cb)(struct teller *t, const void *response); /* NU
 struct channel {
     struct teller *teller;
     bool unreliable; /* until healing, it loses some answers, and delivers some requests late */
-    bool never_late; /* a request that it has given up does not arrive afterwards */
     unsigned node;   /* of the last request; 0: none */
     struct env_conn *socket;
     struct dialing *dialing; /* NULL: no attempt to connect is under way */

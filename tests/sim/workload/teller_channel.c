@@ -31,9 +31,6 @@ struct writing {
 
 static void hang_up(struct channel *c)
 {
-    if (c->socket != NULL && c->never_late) {
-        sim_net_withdraw(c->socket);
-    }
     if (c->socket != NULL) {
         env_conn_close(c->teller->env, c->socket, NULL, NULL);
     }

@@ -137,16 +137,6 @@ void sim_net_half_open(struct sim_world *world, struct sim_node *a, struct sim_n
     }
 }
 
-void sim_net_withdraw(struct env_conn *conn)
-{
-    struct sim_point *point = conn->point;
-
-    if (point->out.read < point->out.written && !point->other->gone) {
-        sim_point_fail(point, ERR_CLOSED);
-        sim_point_fail(point->other, ERR_CLOSED);
-    }
-}
-
 void sim_net_reset(struct sim_world *world, struct sim_node *a, struct sim_node *b)
 {
     list_for_each (l, &world->pairs) {

@@ -281,8 +281,6 @@ void sim_net_block_port(struct sim_world *world, struct sim_node *node, unsigned
 void sim_net_pass_firewalls(struct sim_node *node); /* blocked ports do not affect its connections from now on */
 /* Resets all connections between the two nodes, whatever is under way. */
 void sim_net_reset(struct sim_world *world, struct sim_node *a, struct sim_node *b);
-/* Resets the connection if its peer has yet to read bytes that were sent on it, so that it never will. */
-void sim_net_withdraw(struct env_conn *conn);
 /* @a sees its connections with @b as reset; @b does not notice. Bytes that were under way to @b arrive @late_ns
  * later. */
 void sim_net_half_open(struct sim_world *world, struct sim_node *a, struct sim_node *b, uint64_t late_ns);
