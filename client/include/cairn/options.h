@@ -71,7 +71,8 @@
  *                            0: it never waits. Default: 60000
  *   delivery_timeout_ms      a batch without an answer ends after this time: with CAIRN_ERR_UNKNOWN_OUTCOME if it was
  *                            ever sent, otherwise with CAIRN_ERR_TIMEOUT, or CAIRN_ERR_AUTHENTICATION if the client's
- *                            login is refused. Default: 300000, and 30000 in a worker
+ *                            login is refused. One that has just been sent waits up to 5 s longer. Default: 300000,
+ *                            and 30000 in a worker
  *   in_flight_max            how many batches of a partition may be sent without an answer, 1 to 5. Default: 5
  *   transactional_id         the name under which the producer has transactions (<cairn/producer.h>). Default: empty,
  *                            so it has none

@@ -43,10 +43,11 @@ struct batch {
     unsigned requests; /* requests that contain it; its memory stays until they are gone */
     bool stamped;      /* has producer id, epoch and sequence number, for the partition's present epoch */
     bool ever_sent;
+    uint64_t first_sent_ns;
     bool ambiguous;  /* an attempt may have been written, and nobody knows */
     bool sent_first; /* when this attempt was sent, no earlier request was without an answer */
     bool told;       /* its result was reported; only requests still need it */
-    bool is_extra;   /* a piece of a split batch (producer_split.c), whose room another piece gives back */
+    bool is_extra;   /* it has taken no room: a further piece of a split batch (producer_split.c), or an expired one */
     bool is_suspect; /* a piece that may be refused again: nothing is sent behind it */
     int status;
     int64_t base_offset;

@@ -62,6 +62,7 @@
 #define PRODUCER_REQUEST_BYTES_MAX (8u << 20)   /* of batches in one request; a single batch may be larger */
 /* then the node answers for the partitions that are done: a slow one must not delay the others */
 #define PRODUCER_REQUEST_WAIT_MS 1500
+#define PRODUCER_GRACE_MAX_MS 5000      /* beyond the delivery timeout, for a batch that was first sent just before it */
 #define PRODUCER_TURN_PARTITIONS_MAX 16 /* looked at for the next records without a key */
 #define PRODUCER_RETRY_MIN_MS 10
 #define PRODUCER_RETRY_MAX_MS 500

@@ -319,8 +319,12 @@ static void producer_intake(struct producer *p)
         accum_unstick(a, p->at_answering_nodes);
     }
     wake_ns = accum_drain(a, p->engine->now_ns, &fresh);
-    if (!list_empty(&a->expired)) {
-        list_splice_back(&p->done, &a->expired);
+    while (!list_empty(&a->expired)) {
+        struct batch *b = list_entry(list_pop_front(&a->expired), struct batch, link);
+        struct producer_partition *pp = b->partition;
+        b->is_extra = !list_empty(&pp->queue); /* results are reported in order, so it waits behind the older ones */
+        pp->queue_count += b->is_extra;
+        list_push_back(b->is_extra ? &pp->queue : &p->done, &b->link);
         engine_wake_at(p->engine, 0);
     }
     if (!list_empty(&a->all)) {

@@ -2,6 +2,7 @@
 #include <assert.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include "client/src/engine/producer_build.h"
 #include "proto/native/native.pb-c.h"
@@ -282,10 +283,19 @@ static bool node_answers(const struct producer *p, uint32_t id)
     return conn != NULL && p->engine->now_ns - conn->received_ns < CLIENT_TICK_MS * NS_PER_MS;
 }
 
-void producer_tick(struct producer *p)
+/* While records come faster than a partition takes them, its oldest batch is sent with almost no time left. If it could
+ * not wait for its answer, neither could the next one, and no record would be acknowledged any more. */
+static bool is_overdue(const struct producer *p, const struct batch *b)
 {
     uint64_t timeout_ns = p->config.accum.delivery_timeout_ms * NS_PER_MS;
+    uint64_t grace_ns = MIN(timeout_ns / 2, PRODUCER_GRACE_MAX_MS * NS_PER_MS);
+    uint64_t now_ns = p->engine->now_ns;
 
+    return now_ns - b->created_ns >= timeout_ns && (b->state != BATCH_SENT || now_ns - b->first_sent_ns >= grace_ns);
+}
+
+void producer_tick(struct producer *p)
+{
     p->at_answering_nodes = 0;
     list_for_each_safe (pos, &p->active) {
         struct producer_partition *pp = list_entry(pos, struct producer_partition, active_link);
@@ -298,7 +308,7 @@ void producer_tick(struct producer *p)
         }
         while (!list_empty(&pp->queue)) { /* finished batches are never at the head */
             struct batch *b = list_entry(pp->queue.next, struct batch, link);
-            if (p->engine->now_ns - b->created_ns < timeout_ns) {
+            if (!is_overdue(p, b)) {
                 break;
             }
             batch_expired(p, b);

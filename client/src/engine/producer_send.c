@@ -219,6 +219,8 @@ static void batch_sent(struct producer *p, struct batch *b, const struct produce
     b->state = BATCH_SENT;
     if (b->ever_sent) {
         p->counts.batches_retried++;
+    } else {
+        b->first_sent_ns = p->engine->now_ns;
     }
     b->ever_sent = true;
     pp->on_wire++;

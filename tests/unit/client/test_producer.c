@@ -306,6 +306,31 @@ static void silent_leader_gives_unknown_then_a_new_epoch_goes_on(void **state)
     world_close(&w);
 }
 
+static void an_overloaded_partition_still_acknowledges_records(void **state)
+{
+    struct producer_config config;
+    struct world w;
+
+    config_default(&config);
+    config.accum.delivery_timeout_ms = 2000;
+    world_init(&w, 1, 5);
+    struct load *l = load_new(&w, &config);
+    load_first(l);
+    assert_true(world_run(&w, 1000, load_done, l));
+    w.latency_ns = 200 * NS_PER_MS;
+    for (unsigned tenth = 0; tenth < 300; tenth++) {
+        load_run(l, 60, 60);
+        (void)world_run(&w, 100, NULL, NULL);
+    }
+    assert_true(world_run(&w, 8000, load_done, l));
+    assert_true(l->counts[0] > l->sent / 2);
+    assert_int_equal(l->counts[1], 0);
+    assert_true(l->counts[2] > 0);
+    load_check(l);
+    load_free(l);
+    world_close(&w);
+}
+
 static void a_moved_leader_is_found_when_the_old_one_is_silent(void **state)
 {
     struct producer_config config;
@@ -979,6 +1004,7 @@ int main(void)
         cmocka_unit_test(a_refused_batch_fails_and_those_behind_it_do_not),
         cmocka_unit_test(never_sent_batches_time_out_as_not_written),
         cmocka_unit_test(silent_leader_gives_unknown_then_a_new_epoch_goes_on),
+        cmocka_unit_test(an_overloaded_partition_still_acknowledges_records),
         cmocka_unit_test(a_moved_leader_is_found_when_the_old_one_is_silent),
         cmocka_unit_test(a_moved_leader_is_found_when_the_only_connected_node_knows_nothing),
         cmocka_unit_test(a_dead_leader_is_replaced_without_loss),
