@@ -106,6 +106,7 @@ static int begin(struct kafka_request *r, const struct kafka_consumer_group_hear
         beat->member = kafka_group_text(r, m->member_id, &ok);
     }
     beat->share = share;
+    beat->age = r->ctx.age;
     beat->epoch = m->member_epoch;
     beat->client_id = kafka_group_text(r, r->header.client_id, &ok);
     beat->client_host = kafka_group_host(r, &ok);

@@ -328,6 +328,7 @@ static bool read_beat(struct kafka_request *r, struct heartbeat *h)
 
     h->streams.message = m;
     beat->streams = &h->streams;
+    beat->age = r->ctx.age;
     beat->group = kafka_group_text(r, m->group_id, &ok);
     beat->member = kafka_group_text(r, m->member_id, &ok);
     beat->epoch = m->member_epoch;

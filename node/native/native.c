@@ -27,6 +27,7 @@ void native_session_init(struct native_session *session, struct service *service
     session->peer[0] = '\0';
     session->pool = NULL;
     session->client[0] = '\0';
+    session->age = 0;
     session->requests = 0;
     session->parked = 0;
     session->login = (struct service_login){0};

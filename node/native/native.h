@@ -33,6 +33,7 @@ struct native_session {
     char peer[SERVICE_PEER_SIZE]; /* address of the client; "" if there is none */
     struct buf_pool *pool; /* memory for answers; borrowed; NULL: plain malloc */
     char client[64];
+    uint64_t age; /* service_next_age() at its Hello, for heartbeats; 0: it has sent none */
     /* Queue @r for sending. May be called at any time while the session is open. NULL: there was no memory for an
      * answer, and the connection must be closed, soon but not inside this call. */
     void (*send)(struct native_session *session, struct service_answer *r);

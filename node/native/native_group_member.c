@@ -225,6 +225,7 @@ int native_consumer_heartbeat(struct native_session *session, struct native_call
         .owned_given = true,
         .owned = blob_new(m->owned.data, m->owned.len),
         .by_name = true,
+        .age = session->age,
         .share = m->share ? SHARE_MEMBER : SHARE_NO,
     };
     if (r->groups->calls[0].op.u.beat.owned == NULL) {

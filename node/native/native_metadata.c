@@ -11,6 +11,7 @@
 #include "node/service/health/listener_usage.h"
 #include "node/service/hold/held_partitions.h"
 #include "node/service/service_producer.h"
+#include "node/service/txn/service_txn.h"
 #include "proto/native/merge.h"
 
 static void set_client(struct native_session *session, const Cairn__Native__HelloRequest *m)
@@ -37,6 +38,7 @@ int native_hello(struct native_session *session, struct native_call *call)
     struct native_request *request;
 
     set_client(session, m);
+    session->age = service_next_age(session->service);
     request = native_request_new(session, call, sizeof *request);
     if (request == NULL) {
         return ERR_NOMEM;

@@ -31,7 +31,7 @@ struct service_context {
     const char *listener;  /* name of the listener; answers contain the addresses that are advertised for it */
     const char *client;    /* the client's own name, for log lines */
     const char *address;   /* "host:port" of the client; "" if there is none */
-    uint64_t age;          /* of the connection: service_next_age(). Only requests of transactions need it */
+    uint64_t age;          /* of the connection: service_next_age(). For transactions and heartbeats */
     uint64_t deadline_ms;  /* the client waits until then: service_deadline_ms(). 0: the verb's default */
     uint32_t bytes_max;    /* record bytes in the answer. 0: the verb's limit */
     struct service_producer *producer; /* of its connection (service_producer.h); NULL: there is none */

@@ -176,7 +176,8 @@ enum share_beat {
 /* ConsumerGroupHeartbeat (KIP-848). It makes the group a managed one. Errors: ERR_UNKNOWN_MEMBER and
  * ERR_FENCED_MEMBER_EPOCH (drop all partitions and join again), ERR_FENCED_INSTANCE, ERR_UNRELEASED_INSTANCE,
  * ERR_UNSUPPORTED_ASSIGNOR, ERR_INVALID_REGEX, ERR_INVALID_SESSION_TIMEOUT, ERR_GROUP_NOT_FOUND (a classic group that
- * cannot be converted), ERR_GROUP_FULL, ERR_INVALID, ERR_TOO_BIG, ERR_BUSY, ERR_NOMEM, ERR_NOT_COORDINATOR. */
+ * cannot be converted), ERR_GROUP_FULL, ERR_INVALID, ERR_TOO_BIG, ERR_BUSY, ERR_NOMEM, ERR_NOT_COORDINATOR,
+ * ERR_LEADER_NOT_READY (it may be late, so the client must repeat it). */
 struct coordinator_beat {
     struct coordinator_request request;
     const char *group;
@@ -200,6 +201,8 @@ struct coordinator_beat {
     bool owned_given;
     struct blob *owned; /* a set of partitions; coordinator_request_release() releases it */
     bool by_name;       /* @owned and @assignment are assignments of the classic protocol instead */
+    uint64_t age;       /* of the client's connection, as in node/fsm/txn/txn_connections.h; 0: it has none */
+    uint64_t age_min;   /* older connections were made before this leadership */
     /* answer; all 0 in a new request */
     int32_t epoch_out;
     bool assignment_given; /* false: the member knows it already */

@@ -43,6 +43,9 @@ struct live_member {
     uint64_t paused_until_ms; /* share groups: see note_crash() in managed_beat.c */
     uint64_t joined_revision; /* the group's revision when it joined, or when the group was loaded */
     uint32_t connection;      /* of the request that was last answered with its assignment; 0: unknown */
+    uint64_t connection_age;  /* managed: of its last heartbeat. See check_order() in managed_beat.c */
+    uint64_t refused_age;     /* ... and of one that was refused since; 0: none */
+    int32_t refused_epoch;
     struct list link;  /* in order of joining */
     UT_hash_handle hh;
 };

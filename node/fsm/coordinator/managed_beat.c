@@ -88,6 +88,26 @@ static int find_member(const struct coordinator_beat *b, struct visit *v)
     return 0;
 }
 
+/* A heartbeat from a connection that the client has abandoned may arrive after newer ones, and would release partitions
+ * that the member has got since. So one from an older connection counts only if the client repeats it there. */
+static int check_order(struct coordinator_beat *b, struct live_member *m)
+{
+    if (m == NULL || b->age == 0 || b->share != SHARE_NO || MUTANT(STREAMS_LATE_HEARTBEAT_COUNTS)) {
+        return 0;
+    }
+    bool is_newest = b->age >= m->connection_age && (b->age >= b->age_min || MUTANT(HEARTBEAT_OLDER_THAN_LEADER));
+    bool is_repeated = b->age == m->refused_age && b->epoch == m->refused_epoch;
+
+    if (b->age != m->connection_age && !is_newest && !is_repeated) {
+        m->refused_age = b->age;
+        m->refused_epoch = b->epoch;
+        return refuse(b, ERR_LEADER_NOT_READY, "the member's connection or its coordinator has changed: retry");
+    }
+    m->connection_age = b->age;
+    m->refused_age = 0;
+    return 0;
+}
+
 static void leave(struct coordinator *c, const struct coordinator_beat *b, struct live_member *m)
 {
     struct live_group *g = m->group;
@@ -279,6 +299,7 @@ static int join(struct coordinator *c, struct coordinator_beat *b, struct visit 
         return rv;
     }
     v->member->fresh = false;
+    v->member->connection_age = b->age;
     if (b->share == SHARE_MEMBER && b->by_name) {
         v->member->joined_ms = c->now_ms;
         v->member->paused_until_ms = *oldest_crash(v->group);
@@ -408,6 +429,7 @@ void coordinator_beat(struct coordinator *c, uint64_t now_ms, struct coordinator
     rv = rv == 0 ? check_type(c, b, v.group) : rv;
     bool is_from_operator = b->share == SHARE_CHECK_EMPTY || b->share == SHARE_MAKE_EMPTY;
     rv = rv == 0 && !is_from_operator ? find_member(b, &v) : rv;
+    rv = rv == 0 ? check_order(b, v.member) : rv;
     if (rv == 0 && is_from_operator) {
         rv = make_empty(c, b, &v);
     } else if (rv == 0 && b->share == SHARE_DISCONNECTED) {

@@ -276,6 +276,7 @@ static void feed(struct coordinator_replica *r, struct coordinator_op *op)
         coordinator_heartbeat(c, now, &op->u.heartbeat);
         break;
     case COORDINATOR_BEAT:
+        op->u.beat.age_min = txn_coordinator_age_min(r->txns);
         coordinator_beat(c, now, &op->u.beat);
         break;
     case COORDINATOR_LEAVE:

@@ -417,6 +417,11 @@ void txn_coordinator_lead(struct txn_coordinator *c)
     c->scans_again = !MUTANT(DEADLINE_RESTARTS_ID_SCAN);
 }
 
+uint64_t txn_coordinator_age_min(const struct txn_coordinator *c)
+{
+    return c->age_min;
+}
+
 void txn_coordinator_step_down(struct txn_coordinator *c)
 {
     struct list *pos;

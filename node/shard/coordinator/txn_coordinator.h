@@ -62,6 +62,7 @@ struct txn_coordinator *txn_coordinator_new(struct replica *replica); /* NULL: o
 void txn_coordinator_free(struct txn_coordinator *c);
 /* This replica leads and is ready. */
 void txn_coordinator_lead(struct txn_coordinator *c);
+uint64_t txn_coordinator_age_min(const struct txn_coordinator *c); /* older connections were made before that */
 void txn_coordinator_step_down(struct txn_coordinator *c); /* answers what waits */
 void txn_coordinator_wake(struct txn_coordinator *c);      /* commits go on after the pause of a restore point */
 void txn_coordinator_abandon(struct txn_coordinator *c);

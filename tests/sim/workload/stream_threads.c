@@ -1,5 +1,6 @@
-/* Threads close tasks slowly, lose responses, crash, leave and return. The rules, checked whenever one opens tasks or
- * renews its session: no active task has two owners, and no process has a task twice, in whatever roles. */
+/* Threads close tasks slowly, lose responses, deliver heartbeats late, crash, leave and return. The rules, checked
+ * whenever one opens tasks or renews its session: no active task has two owners, and no process has a task twice, in
+ * whatever roles. */
 #include "tests/sim/workload/stream_threads.h"
 
 #include <stdio.h>
@@ -153,10 +154,9 @@ static void accept_response(struct stream_thread *s, const struct kafka_streams_
     check_owners(s);
 }
 
-/* Some responses are lost. No request comes late: the protocol cannot tell two lists of tasks of one epoch apart. */
 static void heartbeat_done(struct teller *t, const void *response)
 {
-    const struct kafka_streams_group_heartbeat_response *r = teller_has_trouble(t) ? NULL : response;
+    const struct kafka_streams_group_heartbeat_response *r = response;
     struct stream_thread *s = thread_of(t);
 
     if (s->leaving) {
@@ -309,6 +309,7 @@ static void step(struct stream_thread *s)
         drop_tasks(s);
         s->leaving = true;
     }
+    channels_deliver_late(t, t->w->healed_ns != 0);
     send_heartbeat(s);
 }
 
@@ -337,6 +338,7 @@ static void *start(struct env *env, struct workload *w)
                                     .all = w->stream_threads,
                                     .index = i};
         channels_open(&s->teller);
+        s->teller.channels[FOR_OFFSETS].unreliable = true;
         client_tick_start(&s->teller.tick, env, TICK_MS, tick, s);
     }
     return w->stream_threads;

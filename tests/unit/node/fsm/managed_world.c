@@ -143,6 +143,8 @@ static int send_beat(struct scene *s, struct player *p, int32_t epoch)
         .instance = p->instance,
         .assignor = p->assignor,
         .names = topics,
+        .age = p->age,
+        .age_min = s->age_min,
         .owned_given = true,
         .owned = s->share == SHARE_NO ? blob_acquire(p->holds) : NULL,
     };

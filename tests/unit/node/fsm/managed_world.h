@@ -19,6 +19,7 @@ struct player {
     bool deaf;  /* answers are lost */
     bool stuck; /* it lets go of nothing */
     int32_t epoch;
+    uint64_t age; /* of its connection */
     struct blob *holds;
     unsigned gained; /* partitions, since the test set it to 0 */
     unsigned lost;
@@ -28,6 +29,7 @@ struct scene {
     struct group_world w;
     uint32_t partitions[SCENE_TOPICS]; /* 0: there is no such topic */
     uint64_t revision;
+    uint64_t age_min;
     struct topic_table replaced;
     uint8_t migration;
     enum share_beat share; /* SHARE_MEMBER: it is a share group, so members may hold the same partition */

@@ -95,6 +95,47 @@ static void a_partition_moves_after_it_was_released(void **state)
     scene_free(s);
 }
 
+/* The first player must give up two partitions. Late requests from its connection @age say that it has none. */
+static void check_late_heartbeats(struct scene *s, uint64_t age)
+{
+    struct player *p = s->players;
+    struct player late = {.topics = p->topics, .age = age, .deaf = true};
+
+    memcpy(late.id, p->id, sizeof late.id);
+    assert_int_equal(scene_beat(s, &late), ERR_LEADER_NOT_READY); /* a join */
+    late.epoch = p->epoch;
+    assert_int_equal(scene_beat(s, &late), ERR_LEADER_NOT_READY);
+    assert_int_equal(scene_leave(s, &late, -1), ERR_LEADER_NOT_READY);
+    assert_int_equal(scene_beat(s, &p[1]), 0);
+    assert_null(p[1].holds);
+}
+
+static void a_late_heartbeat_releases_nothing(void **state)
+{
+    struct scene *s = scene_new(2, 4);
+    struct player *p = s->players;
+
+    p->age = 2;
+    start(s, 1);
+    p->stuck = true;
+    assert_int_equal(scene_beat(s, &p[1]), 0);
+    assert_int_equal(scene_beat(s, p), 0);
+    check_late_heartbeats(s, 1);
+
+    world_change_leader(&s->w, 0);
+    s->age_min = 4;
+    check_late_heartbeats(s, 3);
+
+    assert_int_equal(scene_beat(s, p), ERR_LEADER_NOT_READY); /* its connection is old too, but it is alive */
+    assert_int_equal(scene_beat(s, p), 0);
+    assert_int_equal(scene_beat(s, p), 0);
+    p->age = 5;
+    p->stuck = false;
+    assert_int_equal(scene_beat(s, p), 0);
+    scene_settle(s);
+    scene_free(s);
+}
+
 static void a_member_that_lags_commits_only_what_it_holds(void **state)
 {
     struct scene *s = scene_new(2, 4);
@@ -546,6 +587,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_partition_moves_after_it_was_released),
+        cmocka_unit_test(a_late_heartbeat_releases_nothing),
         cmocka_unit_test(a_member_that_lags_commits_only_what_it_holds),
         cmocka_unit_test(a_commit_for_the_successor_of_a_held_topic_is_not_stored),
         cmocka_unit_test(a_classic_member_starts_over_once_when_its_topic_is_replaced),
