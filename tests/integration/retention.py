@@ -44,9 +44,12 @@ def small_log(env):
         for node in cluster.running():
             check("log_full" not in node.log(), "the log of node %d was full" % node.id)
 
-        def nodes():
-            return json.loads(program.expect(0, ["cluster", "status", "--json"])[0])["nodes"]
-        wait_until("a part of each log waits for the cleaner", lambda: all(0 < n["log_dead_bytes"] < n["log_bytes"] for n in nodes()))
+        def has_dead_bytes():
+            """Writes go on, because an idle log soon frees all of them."""
+            program.expect(0, ["bench", "produce", "--topic", "short", "--size", "1k", "--records", "4096"], timeout_s=120)
+            nodes = json.loads(program.expect(0, ["cluster", "status", "--json"])[0])["nodes"]
+            return all(0 < n["log_dead_bytes"] < n["log_bytes"] for n in nodes)
+        wait_until("a part of each log waits for the cleaner", has_dead_bytes)
 
 
 def keep_less(env):
