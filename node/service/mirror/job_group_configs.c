@@ -155,7 +155,7 @@ static void groups_received(struct task *task, struct mirror_request *request)
                    request->error != 0 ? request->text : kafka_error_name(m->error_code));
         return;
     }
-    for (int32_t i = 0; round_mirror(round) != NULL && i < m->groups_count; i++) {
+    for (int32_t i = 0; i < m->groups_count; i++) {
         const char *name = round_text(round, m->groups[i].group_id);
         if (name != NULL && (!c->listed || json_object_get(c->wanted, name) != NULL ||
                              has_configs_here(service_metadata(round->service), name))) {
@@ -381,7 +381,7 @@ static void configs_received(struct task *task, struct mirror_request *request)
     struct group_configs *c = round->state;
     size_t n = 0;
 
-    if (request->error != 0 || round_mirror(round) == NULL) {
+    if (request->error != 0) {
         round_fail(round, NULL, -1, "cannot read the source's group configs: %s", request->text);
         job_end_round(task);
         return;

@@ -98,7 +98,7 @@ static void take_stop(struct mirror_round *round, const Cairn__Cluster__FollowPo
         return;
     }
     p->stopped = true;
-    if (round->reports_stops && mirror != NULL) {
+    if (round->reports_stops) {
         struct mirror_note *note =
             round_block(round, "partition_stopped", p->topic->name, p->number, "copying has stopped (%s)", cause);
         if (note != NULL) {

@@ -191,12 +191,11 @@ static void skip_finished_records(struct task *task)
 static void promotion_committed(struct task *task, int error, const struct metadata_reply *reply)
 {
     struct mirror_round *round = task->state;
-    const struct metadata_mirror *mirror = error == 0 ? round_mirror(round) : NULL;
 
-    if (mirror != NULL) {
+    if (error == 0) {
         log_event(round->service->env->logger, LOG_INFO, "mirror_promoted", "mirror=%s topics=%" PRIu32,
-                  mirror->spec->name, round->n_topics);
-    } else if (error != 0) {
+                  round_mirror(round)->spec->name, round->n_topics);
+    } else {
         round_fail(round, NULL, -1, "the promotion is not committed yet: %s", err_text(error));
     }
 }

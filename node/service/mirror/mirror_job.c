@@ -330,6 +330,11 @@ void mirror_round_free(struct task *t)
     free(round->notes.items);
 }
 
+bool mirror_round_is_obsolete(const struct task *t)
+{
+    return round_mirror(t->state) == NULL;
+}
+
 void mirror_round_check(const struct task *t)
 {
     const struct mirror_round *round = t->state;

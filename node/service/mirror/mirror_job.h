@@ -101,6 +101,7 @@ const char *mirror_job_key_at(const struct service *s, uint32_t i, uint64_t *key
 uint64_t mirror_job_generation(struct service *s, uint64_t key);
 void mirror_job_tick(struct job *job);
 task_hook mirror_job_stop, mirror_round_init, mirror_round_stop, mirror_round_free;
+bool mirror_round_is_obsolete(const struct task *t);
 void mirror_round_check(const struct task *t);
 /* The fields of a struct job_kind whose instance state is a @type. */
 #define MIRROR_JOB(type) MIRROR_JOB_WITH_END(type, mirror_round_stop)
@@ -108,7 +109,11 @@ void mirror_round_check(const struct task *t);
 #define MIRROR_JOB_WITH_END(type, end_round)                                                                           \
     .where = JOB_ON_METADATA_LEADER, .key_at = mirror_job_key_at, .instance.size = sizeof(type),                       \
     .instance.stop = mirror_job_stop, .has_own_finding = true,                                                         \
-    .round = {sizeof(struct mirror_round), mirror_round_init, end_round, .free = mirror_round_free,                    \
+    .round = {sizeof(struct mirror_round),                                                                             \
+              mirror_round_init,                                                                                       \
+              end_round,                                                                                               \
+              .free = mirror_round_free,                                                                               \
+              .is_obsolete = mirror_round_is_obsolete,                                                                 \
               .check = mirror_round_check}
 /* The instance state of @mirror's job. NULL: it does not run, or @mirror is NULL. */
 void *mirror_job_state(const struct service *s, const struct job_kind *kind, const struct metadata_mirror *mirror);
@@ -122,7 +127,7 @@ void round_list_topics(struct mirror_round *round, const char *code,
 void round_start(struct mirror_round *round, bool wanted);
 int round_connect(struct mirror_round *round, char *errmsg) MUST_USE; /* part of round_start() */
 
-const struct metadata_mirror *round_mirror(const struct mirror_round *round); /* never NULL when a step begins */
+const struct metadata_mirror *round_mirror(const struct mirror_round *round); /* never NULL in steps and callbacks */
 const struct job_topic *round_find_topic(const struct mirror_round *round, struct kafka_string name); /* or NULL */
 const struct job_partition *round_find_partition(const struct mirror_round *round, uint64_t group);   /* or NULL */
 void round_send(struct mirror_round *round, struct source_request *r, source_response_cb *cb);

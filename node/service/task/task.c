@@ -31,9 +31,17 @@ static bool is_idle(const struct task *t)
     return list_empty(&t->ops) && list_empty(&t->children);
 }
 
+static bool is_obsolete(const struct task *t)
+{
+    while (t != NULL && (t->kind->is_obsolete == NULL || !t->kind->is_obsolete(t))) {
+        t = t->parent;
+    }
+    return t != NULL;
+}
+
 static bool may_continue(const struct task *t)
 {
-    return t->status == TASK_RUNNING && !t->out_of_memory;
+    return t->status == TASK_RUNNING && !t->out_of_memory && !is_obsolete(t);
 }
 
 /* Has the loop look at @t, if there is something to do. */
@@ -264,6 +272,13 @@ static void advance(struct task *t)
 {
     if (t->out_of_memory) {
         task_cancel(t);
+    }
+    if (t->status == TASK_RUNNING && is_obsolete(t)) {
+        struct task *root = t;
+        while (root->parent != NULL) {
+            root = root->parent;
+        }
+        task_cancel(root);
     }
     if (!is_idle(t)) {
         return;

@@ -25,6 +25,8 @@ struct task_kind {
     task_hook *cancelled; /* it was cancelled, or the node is closing: respond to its client */
     task_hook *drained;   /* its last operation has returned. Not called if the node is closing */
     task_hook *free;      /* release what the state points at. The cluster and the shards may be gone */
+    /* True: what it works on is gone. No callback of it or its descendants runs any more, and its root is cancelled. */
+    bool (*is_obsolete)(const struct task *t);
     void (*check)(const struct task *t); /* asserts the invariants of a running task; the simulator calls it */
 };
 

@@ -17,6 +17,7 @@
 #include "node/service/console/service_console.h"
 #include "node/service/consumer/service_group.h"
 #include "node/service/health/service_probes.h"
+#include "node/service/mirror/mirror_readiness.h"
 #include "node/service/service_audit.h"
 #include "node/service/service_guard.h"
 #include "node/service/service_internal.h"
@@ -386,6 +387,67 @@ static void every_job_goes_on_after_a_cancellation_at_any_step(void **state)
     }
 }
 
+struct awaited_step {
+    const struct job_kind *kind;
+    const char *name;
+};
+
+static bool runs_step(void *data)
+{
+    const struct awaited_step *step = data;
+
+    for (unsigned i = 0; i < d.n; i++) {
+        for (const struct job *job = job_next(service_of(i), NULL); job != NULL; job = job_next(service_of(i), job)) {
+            if (job->kind == step->kind && job->status.step == step->name) {
+                return true;
+            }
+        }
+    }
+    return false;
+}
+
+/* The source responds after the deletion, and before the next tick cancels the job. False: the step does not run. */
+static bool delete_mirror_at(struct awaited_step step)
+{
+    Cairn__Native__MirrorSpec spec = CAIRN__NATIVE__MIRROR_SPEC__INIT;
+    Cairn__Command__MetadataCommand command = CAIRN__COMMAND__METADATA_COMMAND__INIT;
+    Cairn__Native__DeleteMirror deletion = CAIRN__NATIVE__DELETE_MIRROR__INIT;
+
+    scene_open(7, 0);
+    source_offset(source_group(&groups, "g"), "in", 0)->offset = 0;
+    spec.sync_acls = spec.sync_quotas = true;
+    set_mirror_to(spec);
+    bool runs = sim_world_run_until_true(source.world, runs_step, &step, 12 * SIM_S);
+    for (unsigned i = 0; i < SOURCE_BROKERS; i++) {
+        sim_node_pause(source.brokers[i].machine);
+    }
+    deletion.id = topic_here("in")->mirroring.mirror->id;
+    change_topics(NULL, MIRROR_PROMOTED);
+    command.kind_case = CAIRN__COMMAND__METADATA_COMMAND__KIND_DELETE_MIRROR;
+    command.delete_mirror = &deletion;
+    commit_command(&command);
+    for (unsigned i = 0; i < SOURCE_BROKERS; i++) {
+        sim_node_resume(source.brokers[i].machine);
+    }
+    AWAIT(is_open("in"));
+    door_run(&d, 1000);
+    assert_false(runs_step(&step));
+    scene_close();
+    return runs;
+}
+
+static void a_mirror_can_be_deleted_at_any_step_of_its_jobs(void **state)
+{
+    unsigned steps = 0;
+
+    for (const struct job_kind *const *kind = job_kinds; *kind != NULL; kind++) {
+        for (const struct job_step *s = (*kind)->steps; is_mirror_job(*kind) && s->run != NULL; s++) {
+            steps += delete_mirror_at((struct awaited_step){*kind, s->name});
+        }
+    }
+    assert_true(steps >= 15); /* the others end at once, or need another scene */
+}
+
 /* ---- tasks that are not jobs ---- */
 
 static struct door_conn *open_one_node(void)
@@ -448,6 +510,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(every_job_goes_on_after_a_cancellation_at_any_step),
+        cmocka_unit_test(a_mirror_can_be_deleted_at_any_step_of_its_jobs),
         cmocka_unit_test(coordinators_are_created_after_a_cancellation_at_any_point),
         cmocka_unit_test(a_search_can_be_cancelled_at_any_point),
     };
