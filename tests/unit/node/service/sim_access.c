@@ -41,6 +41,7 @@ static const char *const values[2][3] = {{"off", "optional", "required"}, {"off"
 
 struct state {
     unsigned settings[2];
+    bool has_authorization;    /* the second one was set */
     unsigned passwords[USERS]; /* 0: there is no such user */
     bool rules[RULES];
     bool members[MEMBERS]; /* at user * ROLES + role */
@@ -99,7 +100,8 @@ static bool allows(const struct state *s, const Acl *asked)
                           (r->operation == ACL_ALL || r->operation == asked->operation ||
                            (!r->deny && asked->operation == ACL_DESCRIBE));
     }
-    return (s->settings[0] < 2 || asked->user != users[USERS - 1]) && (s->settings[1] < 2 || (found[0] && !found[1]));
+    bool enforces = s->settings[s->has_authorization ? 1 : 0] == 2; /* by default, required logins enforce ACLs */
+    return (s->settings[0] < 2 || asked->user != users[USERS - 1]) && (!enforces || (found[0] && !found[1]));
 }
 
 static void judge(unsigned node, const char *door, const Acl *asked, bool has_passed)
@@ -340,6 +342,7 @@ static void change(unsigned what)
     *s = s[-1];
     if (what < 2) {
         s->settings[what] = draw(2) == 0 ? 1 + what : draw(3);
+        s->has_authorization |= what == 1;
     } else if (what < FIRST_CHANGES) {
         s->passwords[what - 2] = draw(ACCESS_PASSWORDS + 1);
     } else if (what < FIRST_CHANGES + RULES) {
