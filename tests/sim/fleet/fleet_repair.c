@@ -230,6 +230,13 @@ static void rot_extracts(struct fleet *c, const struct metadata_partition *p, bo
     check_spots(c, spots, n, p->group, restart);
 }
 
+/* Whether the run of @s has entries before @first that the replica keeps and others have cut off. Nobody could repair
+ * them, so the replica may rightly give itself up to be replaced (spoils_snapshot() in raft/group/copy/repair.c). */
+static bool reaches_before(struct spot *s, struct group *g, uint64_t first)
+{
+    return g != NULL && peek(s, g) && MAX(s->stored.first, g->wal->index.first) < first;
+}
+
 static void rot_logs(struct fleet *c, bool restart)
 {
     struct spot spots[SPOTS_MAX];
@@ -244,7 +251,8 @@ static void rot_logs(struct fleet *c, bool restart)
     for (unsigned i = 0; i < SPOTS_MAX; i++) {
         spots[n] =
             (struct spot){.node = &c->nodes[i % c->n], .index = first + i * stride + fleet_draw(c, 0, stride - 1)};
-        n += rot_spot(c, spots, n, replica_on(spots[n].node, group), restart);
+        struct group *g = replica_on(spots[n].node, group);
+        n += !reaches_before(&spots[n], g, first) && rot_spot(c, spots, n, g, restart);
     }
     forget_cache(c, group);
     check_spots(c, spots, n, group, restart);
