@@ -8,3 +8,6 @@ require (
 	go.opentelemetry.io/collector/confmap/provider/yamlprovider v1.73.0
 	go.opentelemetry.io/collector/otelcol v0.167.0
 )
+
+// Not every module proxy has the later commit that the collector names.
+replace golang.org/x/exp => golang.org/x/exp v0.0.0-20261121134650-e1094eeca1b5
