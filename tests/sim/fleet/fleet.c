@@ -730,6 +730,7 @@ static void last_faults(struct fleet *c)
     }
     if (is_whole(c) && fleet_scrubs(c)) {
         fleet_repairs(c);
+        wait_replaced(c);
     }
     if (c->workload.members && c->config.seeds == 1) {
         fleet_members_shrink(c);

@@ -1,5 +1,6 @@
 /* All replicas of a partition rot at the same time, each at other entries. The scrub must find them, and each must get
- * its very bytes back. The oracles are not told that disks have lied, so no replica may stop. */
+ * its very bytes back. The oracles are not told that disks have lied, so no replica may stop, unless it alone keeps a
+ * damaged entry. */
 #include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
@@ -230,11 +231,13 @@ static void rot_extracts(struct fleet *c, const struct metadata_partition *p, bo
     check_spots(c, spots, n, p->group, restart);
 }
 
-/* Whether the run of @s has entries before @first that the replica keeps and others have cut off. Nobody could repair
- * them, so the replica may rightly give itself up to be replaced (spoils_snapshot() in raft/group/copy/repair.c). */
-static bool reaches_before(struct spot *s, struct group *g, uint64_t first)
+/* A run may begin with entries that all other replicas have cut off, or soon will. Nobody can repair those, so the
+ * replica may give itself up to be replaced (spoils_snapshot() in raft/group/copy/repair.c). */
+static void note_unrepairable(struct fleet *c, const struct spot *s, const struct group *g, uint64_t first_shared)
 {
-    return g != NULL && peek(s, g) && MAX(s->stored.first, g->wal->index.first) < first;
+    if (MAX(s->stored.first, g->wal->index.first) < first_shared) {
+        oracle_get_replica(c->oracle, s->node->i, g->id)->unrepairable = g->replica;
+    }
 }
 
 static void rot_logs(struct fleet *c, bool restart)
@@ -252,7 +255,9 @@ static void rot_logs(struct fleet *c, bool restart)
         spots[n] =
             (struct spot){.node = &c->nodes[i % c->n], .index = first + i * stride + fleet_draw(c, 0, stride - 1)};
         struct group *g = replica_on(spots[n].node, group);
-        n += !reaches_before(&spots[n], g, first) && rot_spot(c, spots, n, g, restart);
+        if (rot_spot(c, spots, n, g, restart)) {
+            note_unrepairable(c, &spots[n++], g, first);
+        }
     }
     forget_cache(c, group);
     check_spots(c, spots, n, group, restart);

@@ -149,6 +149,7 @@ struct seen_replica {
     int64_t excess_start;  /* one past the local start at which its extract was first seen with too many deleted bytes */
     uint64_t rotted_first; /* a test has damaged these entries of its extract, and checks them itself */
     uint64_t rotted_last;
+    uint64_t unrepairable; /* this replica may give itself up: a test has damaged entries that no other one keeps */
     struct seen_gone gone;
     struct {
         uint64_t applied;

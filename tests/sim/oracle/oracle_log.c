@@ -509,6 +509,14 @@ void oracle_replica_deleted(struct oracle *o, const struct seen_replica *r)
     }
 }
 
+static bool has_rightly_given_up(struct oracle *o, unsigned node, const struct group *g)
+{
+    const struct seen_replica *r = oracle_find_replica(o, node, g->id);
+
+    return r != NULL && r->unrepairable == g->replica && g->fail_err == ERR_CORRUPT &&
+           (g->fail_text == NULL || strstr(g->fail_text, "no other replica gives a copy") != NULL);
+}
+
 static void look(void *data, struct group *g)
 {
     struct turn *t = data;
@@ -516,7 +524,7 @@ static void look(void *data, struct group *g)
     struct seen_replica *r;
     uint32_t voters = 0;
 
-    if (g->fail_err != 0 && !o->rotten[t->i]) {
+    if (g->fail_err != 0 && !o->rotten[t->i] && !has_rightly_given_up(o, t->i, g)) {
         oracle_violation(o, "group %" PRIu64 ": the replica on node %u stopped: %s: %s", g->id, t->i + 1,
                          err_name(g->fail_err), g->fail_text == NULL ? "" : g->fail_text);
     }
