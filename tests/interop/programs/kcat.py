@@ -94,7 +94,14 @@ def offsets(bootstrap, topic, time_ms):
         p = partition["partition"]
 
         def ask(stamp):
-            out = check(["kcat", "-Q", "-b", bootstrap, "-t", "%s:%d:%d" % (topic, p, stamp)])
+            query = ["kcat", "-Q", "-b", bootstrap, "-t", "%s:%d:%d" % (topic, p, stamp)]
+            try:
+                out = check(query)
+            except RuntimeError as error:  # kcat does not retry if the leader changes after it has read the metadata
+                if "Not leader for partition" not in str(error):
+                    raise
+                time.sleep(1)
+                out = check(query)
             return int(out.split(" offset ")[1])
 
         low, high, at = ask(-2), ask(-1), ask(time_ms)
