@@ -171,6 +171,8 @@ if(CAIRN_TESTS)
     find_program(MOLD mold) # a faster linker, for the many test programs
     if(MOLD)
         add_link_options(-fuse-ld=mold LINKER:--no-fork) # The CPU time of a detached child would not be counted.
+        # Debian 13's mold cannot read the linker script with which GCC 16 adds libatomic. Nothing here needs that library.
+        add_link_options($<$<C_COMPILER_ID:GNU>:-fno-link-libatomic>)
     endif()
 endif()
 
