@@ -168,11 +168,11 @@ if(CAIRN_TESTS)
         execute_process(COMMAND python3 -c "import sys; print(sys.executable, end='')" OUTPUT_VARIABLE Python3_EXECUTABLE)
     endif()
     pkg_check_modules(CMOCKA REQUIRED IMPORTED_TARGET cmocka)
-    find_program(MOLD mold) # a faster linker, for the many test programs
-    if(MOLD)
+    # A faster linker, for the many test programs. Debian 13's cannot read the linker scripts of GCC 16.
+    include(CheckLinkerFlag)
+    check_linker_flag(C -fuse-ld=mold MOLD_LINKS)
+    if(MOLD_LINKS)
         add_link_options(-fuse-ld=mold LINKER:--no-fork) # The CPU time of a detached child would not be counted.
-        # Debian 13's mold cannot read the linker script with which GCC 16 adds libatomic. Nothing here needs that library.
-        add_link_options($<$<C_COMPILER_ID:GNU>:-fno-link-libatomic>)
     endif()
 endif()
 
