@@ -331,7 +331,7 @@ def one_node_refuses(user, _):
 def with_tls(user, provider):
     smith = Locksmith(Path(user.cluster.program).parents[1], user.cluster)
     smith.encrypt()
-    user.run("login --timeout 3s", 3, "--ca-file")
+    wait_until("the error names --ca-file", lambda: "--ca-file" in user.run("login --timeout 3s", 3), LIMIT_S)
     log_in(user, provider, ADA, "--ca-file certs/nodes-ca.crt")
     user.run("whoami", says="User: ada")
 
