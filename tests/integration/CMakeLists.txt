@@ -129,7 +129,7 @@ scenarios(slow three_to_six_and_back what_cannot_fit_is_refused unchecked_move_s
 scenarios(slow move_between_disks full_disk_advice)
 scenarios(slow group_account_moves)
 scenarios("slow;full" group_account)
-scenarios(slow group_remedies)
+scenarios(slow group_remedies unsent_backlog)
 scenarios("" retries_command)
 scenarios("" nothing_leaks restore_protects standby_protects keyring_needs_choice)
 scenarios("" guarded_source_protects erase_key_gives_up)

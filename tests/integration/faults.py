@@ -122,6 +122,16 @@ def power_cut(env):
         judge(load.finish())
 
 
+def unsent_backlog(env):
+    """The checker stops sending while batches are in flight. It must not take those for lost."""
+    with Cluster(env.cairnd) as cluster:
+        load = begin(env, cluster, rate=100_000_000, drain=0, streams=8, value_size=1000, batch_records=500)
+        load.wait_acknowledged(1000)
+        load.end()
+        summary = load.finish()
+        check(summary["sent"] < summary["offered"], f"the cluster has kept up: {summary}")
+
+
 class Direct:
     """checker --direct: a produce and a fetch request to one node, whichever node leads."""
 
@@ -265,4 +275,4 @@ def terminate(env):
 
 
 TESTS = {f.__name__: f for f in (kill_leader, kill_leader_two_shards, give_back, kill_follower, power_cut, pause_leader,
-                                 slow_follower, terminate)}
+                                 slow_follower, terminate, unsent_backlog)}

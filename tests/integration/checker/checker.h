@@ -163,6 +163,7 @@ struct ck_stream {
 int produce_init(struct checker *ck, char *errmsg);
 void produce_tick(struct checker *ck);
 bool produce_outstanding(const struct checker *ck);
+bool produce_in_flight(const struct checker *ck);
 void produce_close(struct checker *ck);
 /* How many batches lane @lane had to send until now. */
 uint64_t produce_offered(const struct checker *ck, uint32_t lane);

@@ -269,12 +269,13 @@ static int tick(struct checker *ck, bool stop, char *errmsg)
         load_tick(ck, stop);
         return 0;
     case PHASE_DRAIN:
-        produce_tick(ck);
         read_tick(ck, ck->follow);
-        if (!produce_outstanding(ck) || left_s > ck->args.drain_s) {
+        if (produce_outstanding(ck) && left_s <= ck->args.drain_s) {
+            produce_tick(ck);
+        } else if (!produce_in_flight(ck)) { /* Such a batch could be acknowledged beyond the end offset. */
             ck->phase = PHASE_ENDS;
         }
-        return 0;
+        break;
     case PHASE_ENDS:
         read_tick(ck, ck->follow);
         if (read_list_offsets(ck, ck->end)) {

@@ -270,6 +270,16 @@ static bool in_flight(const struct ck_lane *lane)
     return false;
 }
 
+bool produce_in_flight(const struct checker *ck)
+{
+    for (uint32_t i = 0; i < ck->n_lanes; i++) {
+        if (in_flight(&ck->lanes[i])) {
+            return true;
+        }
+    }
+    return false;
+}
+
 /* All sent batches have an answer. Send those again that are not acknowledged, in order. After a failed batch, the
  * later ones may get OUT_OF_ORDER, but the oldest one may not. */
 static void recover(struct checker *ck, struct ck_conn *conn, struct ck_lane *lane)
