@@ -196,10 +196,11 @@ function(cairn_test name)
         target_link_options(${name} PRIVATE ${T_LINK_OPTIONS})
     endif()
     add_test(NAME ${name} COMMAND ${name})
-    if(NOT T_TIMEOUT AND CAIRN_SANITIZE)
-        set(T_TIMEOUT 300) # seconds; tests/run does not count waiting for a core
-    elseif(NOT T_TIMEOUT)
-        set(T_TIMEOUT 120)
+    if(NOT T_TIMEOUT)
+        set(T_TIMEOUT 120) # seconds; tests/run does not count waiting for a core
+    endif()
+    if(CAIRN_SANITIZE) # Simulated nodes compute about ten times as long there.
+        math(EXPR T_TIMEOUT "${T_TIMEOUT} * 10")
     endif()
     set_tests_properties(${name} PROPERTIES TIMEOUT ${T_TIMEOUT} LABELS unit)
 endfunction()
