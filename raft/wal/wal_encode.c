@@ -159,7 +159,6 @@ static int plan_write(struct wal *wal, struct wal_plan *plan, struct wal_write *
         /* I8: these are not written. Planned, they would split the queue into padded flushes without content, which can
          * use up the last file before the DROP records behind them. */
         if (impl->op == WAL_OP_COPY && !wal_copy_counts(container_of(write, struct wal_copy, write), plan->cursor)) {
-            plan->dead_bytes += size;
             continue;
         }
         if (plan->records > 0 && (plan->bytes + size > limit || plan->directs + direct > WAL_FLUSH_DIRECTS_MAX)) {
@@ -418,6 +417,7 @@ static void encode_entries(struct encoder *e, struct wal_write *write, uint32_t 
                 prefetch_object(next->data, MIN(next->length, SMALL_PAYLOAD_BYTES));
             }
         }
+        e->wal->queue_bytes -= wal_entry_size(write->entries[impl->cursor]->length);
         if (impl->op == WAL_OP_COPY) {
             encode_copy(e, container_of(write, struct wal_copy, write), impl->cursor);
         } else {
@@ -527,6 +527,7 @@ void wal_encode_flush(struct wal *wal, const struct wal_plan *plan, uint16_t fla
         }
         if (i < plan->whole) {
             encode_entries(&e, write, write->n_entries);
+            wal->queue_bytes -= wal_record_size(sizeof(struct wal_disk_state));
             wal->n_eager -= !wal_op_lazy(impl->op);
             list_remove(&write->link);
             list_push_back(&flush->done, &write->link);

@@ -13,7 +13,6 @@ struct wal_plan {
     uint32_t whole;  /* writes that the flush completes */
     uint32_t heads;  /* writes that it at least begins: whole or whole + 1 */
     uint32_t cursor; /* in a write that it begins but does not complete: entries up to here */
-    uint64_t dead_bytes; /* of copies whose entries have died in the queue; not part of @bytes */
 };
 
 /* Plan a flush of at most @limit bytes, but at least one record. Reserves all memory, so that encoding cannot fail.

@@ -260,10 +260,6 @@ static void flush_next(struct wal *wal, uint16_t flags, bool may_inline)
         wal->stats.bytes_total += file->end - file->size;
         file->size = file->end;
     }
-    wal->queue_bytes -= MIN(plan.bytes + plan.dead_bytes, wal->queue_bytes);
-    if (list_empty(&wal->queue)) {
-        wal->queue_bytes = 0;
-    }
     wal->closed_off = (flags & WAL_FLUSH_CLOSING) != 0;
     flush_submit(wal, may_inline && wal_pace_inline_pays(wal, plan.heads));
 }
@@ -299,6 +295,7 @@ void wal_flush_discard(struct wal *wal)
     while ((node = list_pop_front(&wal->queue)) != NULL) {
         write_complete(wal, list_entry(node, struct wal_write, link));
     }
+    wal->queue_bytes = 0;
     wal->n_eager = 0;
 }
 

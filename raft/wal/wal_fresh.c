@@ -250,7 +250,6 @@ static int write_fresh(struct recover *r, struct wal_name prev, const char *path
             rv = write_flush(wal);
         }
     }
-    wal->queue_bytes = 0;
     if (rv == 0 && !MUTANT(RENAME_BEFORE_SYNC)) {
         rv = env_file_sync(wal->env, file->file);
     }

@@ -160,14 +160,16 @@ static void check_account(const struct wal *wal)
     }
     list_for_each (node, &wal->queue) {
         struct wal_write *write = list_entry(node, struct wal_write, link);
+        queue_bytes += wal_record_size(sizeof(struct wal_disk_state));
         for (uint32_t i = wal_write_impl(write)->cursor; i < write->n_entries; i++) {
-            queue_bytes += write->entries[i]->length;
+            queue_bytes += wal_entry_size(write->entries[i]->length);
         }
     }
     assert(dead_bytes == a->dead_bytes);
     assert(packable_bytes == a->packable_bytes);
     assert(files == wal->stats.files);
     assert(packs == wal->stats.packs);
+    assert(queue_bytes == wal->queue_bytes);
     assert(queue_bytes <= wal_own_usage(wal).reserved_bytes); /* a queued write has its space */
     assert(wal->carry.packing != NULL || a->moving_bytes + a->moved_bytes == 0);
 }

@@ -762,6 +762,29 @@ static void a_long_queue_that_was_accepted_fits_on_the_disk(void **state)
     fx_free(&fx);
 }
 
+/* The frame of a flush is no part of the queue, so what waits behind it keeps all of its reserved space. */
+static void a_flush_takes_only_its_own_entries_from_the_queue(void **state)
+{
+    enum { ENTRIES = FX_ENTRIES_MAX, BYTES = 22000 };
+    struct fx fx;
+
+    fx_init(&fx, 36);
+    fx_open(&fx);
+    fx_create(&fx, 1, 11, true);
+    fx_settle(&fx);
+    struct fx_write *write = fx_append_start(&fx, 1, 1, ENTRIES, 1, BYTES);
+    uint64_t queued = fx_stats(&fx).queue_bytes;
+    while (fx_stats(&fx).queue_bytes > queued / 2) {
+        assert_true(sim_world_step(fx.world));
+    }
+    assert_true(fx_stats(&fx).queue_bytes > 0);
+    assert_int_equal((queued - fx_stats(&fx).queue_bytes) % wal_entry_size(BYTES), 0);
+    fx_settle(&fx);
+    assert_int_equal(fx_stats(&fx).queue_bytes, 0);
+    fx_write_free(write);
+    fx_free(&fx);
+}
+
 /* Files of other programs may fill the disk. The node can still start, vote and free space. */
 static void neither_starting_nor_freeing_needs_new_space(void **state)
 {
@@ -1156,6 +1179,7 @@ int main(void)
         cmocka_unit_test(a_log_gives_up_its_recycled_files_for_one_that_waits_for_space),
         cmocka_unit_test(a_small_log_is_cleaned_when_another_one_has_nearly_filled_the_directory),
         cmocka_unit_test(a_long_queue_that_was_accepted_fits_on_the_disk),
+        cmocka_unit_test(a_flush_takes_only_its_own_entries_from_the_queue),
         cmocka_unit_test(neither_starting_nor_freeing_needs_new_space),
         cmocka_unit_test(a_file_is_freed_when_only_the_kept_end_is_left),
         cmocka_unit_test(a_log_that_waits_for_space_closes_without_its_queue),
