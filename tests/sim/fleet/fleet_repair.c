@@ -231,12 +231,12 @@ static void rot_extracts(struct fleet *c, const struct metadata_partition *p, bo
     check_spots(c, spots, n, p->group, restart);
 }
 
-/* A run may begin with entries that all other replicas have cut off, or soon will. Nobody can repair those, so the
- * replica may give itself up to be replaced (spoils_snapshot() in raft/group/copy/repair.c). */
-static void note_unrepairable(struct fleet *c, const struct spot *s, const struct group *g, uint64_t first_shared)
+static void note_damage(struct fleet *c, const struct spot *s, const struct group *g)
 {
-    if (MAX(s->stored.first, g->wal->index.first) < first_shared) {
-        oracle_get_replica(c->oracle, s->node->i, g->id)->unrepairable = g->replica;
+    struct seen_replica *r = oracle_get_replica(c->oracle, s->node->i, g->id);
+
+    if (r->damaged.replica != g->replica) { /* The spots are in the order of the log. */
+        r->damaged = (typeof(r->damaged)){.replica = g->replica, .first = MAX(s->stored.first, g->wal->index.first)};
     }
 }
 
@@ -256,7 +256,7 @@ static void rot_logs(struct fleet *c, bool restart)
             (struct spot){.node = &c->nodes[i % c->n], .index = first + i * stride + fleet_draw(c, 0, stride - 1)};
         struct group *g = replica_on(spots[n].node, group);
         if (rot_spot(c, spots, n, g, restart)) {
-            note_unrepairable(c, &spots[n++], g, first);
+            note_damage(c, &spots[n++], g);
         }
     }
     forget_cache(c, group);

@@ -149,7 +149,12 @@ struct seen_replica {
     int64_t excess_start;  /* one past the local start at which its extract was first seen with too many deleted bytes */
     uint64_t rotted_first; /* a test has damaged these entries of its extract, and checks them itself */
     uint64_t rotted_last;
-    uint64_t unrepairable; /* this replica may give itself up: a test has damaged entries that no other one keeps */
+    uint64_t kept_first; /* the oldest entry that it can give a copy of */
+    struct {
+        uint64_t replica;
+        uint64_t first;    /* the oldest entry of its log that a test has damaged */
+        bool has_given_up; /* it stopped when no other replica kept that entry */
+    } damaged;
     struct seen_gone gone;
     struct {
         uint64_t applied;

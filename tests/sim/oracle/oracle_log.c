@@ -12,7 +12,7 @@
 #include "node/shard/partition/partition_internal.h"
 #include "raft/core/core_internal.h"
 #include "raft/group/internal.h"
-#include "raft/wal/wal.h"
+#include "raft/wal/wal_internal.h"
 
 /* ---- log matching ---------------------------------------------------------------------------------------------------- */
 
@@ -509,12 +509,34 @@ void oracle_replica_deleted(struct oracle *o, const struct seen_replica *r)
     }
 }
 
+static bool another_member_keeps(struct oracle *o, const struct seen_replica *r, uint64_t index)
+{
+    for (unsigned node = 0; node < o->nodes; node++) {
+        const struct seen_replica *other = oracle_find_replica(o, node, r->group->id);
+        if (other == NULL || other == r || index < other->kept_first || index > other->last) {
+            continue;
+        }
+        for (uint32_t i = 0; i < r->group->n_members; i++) {
+            if (r->group->members[i] == other->replica) {
+                return true;
+            }
+        }
+    }
+    return false;
+}
+
+/* A damaged run may begin with entries that all other replicas have cut off. Nobody can repair those, so the replica may
+ * stop to be replaced (spoils_snapshot() in raft/group/copy/repair.c). The turn in which it stops decides. */
 static bool has_rightly_given_up(struct oracle *o, unsigned node, const struct group *g)
 {
-    const struct seen_replica *r = oracle_find_replica(o, node, g->id);
+    struct seen_replica *r = oracle_find_replica(o, node, g->id);
 
-    return r != NULL && r->unrepairable == g->replica && g->fail_err == ERR_CORRUPT &&
-           (g->fail_text == NULL || strstr(g->fail_text, "no other replica gives a copy") != NULL);
+    if (r == NULL || r->damaged.replica != g->replica || g->fail_err != ERR_CORRUPT ||
+        (g->fail_text != NULL && strstr(g->fail_text, "no other replica gives a copy") == NULL)) {
+        return false;
+    }
+    r->damaged.has_given_up = r->damaged.has_given_up || !another_member_keeps(o, r, r->damaged.first);
+    return r->damaged.has_given_up;
 }
 
 static void look(void *data, struct group *g)
@@ -543,6 +565,7 @@ static void look(void *data, struct group *g)
     oracle_same_replica(r, core_replica(g->core));
     r->shard = t->shard->id;
     r->turn = o->turns[t->i][r->shard];
+    r->kept_first = g->wal->index.first;
     if (r->session != o->sessions[t->i] || r->generation != g->generation) {
         r->session = o->sessions[t->i];
         r->generation = g->generation;
@@ -618,6 +641,7 @@ static void look_if_changed(void *data, struct group *g)
         last->signs[2] == g->replica && last->signs[3] == g->leading + 2u * g->ready && r->key.group == g->id &&
         r->session == o->sessions[t->i] && r->generation == g->generation) {
         r->turn = o->turns[t->i][t->shard->id];
+        r->kept_first = g->wal->index.first;
         if (r->checked.serves_queues) {
             oracle_check_partition(o, r, t->shard);
         }
