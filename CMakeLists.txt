@@ -199,7 +199,7 @@ function(cairn_test name)
     if(NOT T_TIMEOUT)
         set(T_TIMEOUT 120) # seconds; tests/run does not count waiting for a core
     endif()
-    if(CAIRN_SANITIZE) # Simulated nodes compute about ten times as long there.
+    if(CAIRN_SANITIZE) # Simulated nodes compute up to ten times as long there.
         math(EXPR T_TIMEOUT "${T_TIMEOUT} * 10")
     endif()
     set_tests_properties(${name} PROPERTIES TIMEOUT ${T_TIMEOUT} LABELS unit)

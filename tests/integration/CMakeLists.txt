@@ -141,7 +141,7 @@ scenarios(sanitized slow_consumers failed_is_done)
 if(CAIRN_EXAMPLES)
     scenarios("" slow_system_reader)
 endif()
-if(CAIRN_SANITIZE)
+if(CAIRN_SANITIZE STREQUAL thread)
     set_tests_properties(integration_schema_budget PROPERTIES TIMEOUT 900) # its validation takes minutes of CPU time there
 endif()
 scenarios("slow;full" restore_partial mirror_stopped mirror_hidden_groups two_disks_lost replacement_has_joined
